@@ -1,7 +1,6 @@
 #include "server/rpc/output_ledger.h"
 
 #include <algorithm>
-#include <functional>
 #include <utility>
 
 #include "server/rpc/remote_output.h"
@@ -22,11 +21,15 @@ bool WaitsForSender(Call* call) {
   return remote != nullptr && remote->IsSenderLate();
 }
 
+uint64_t MemoryOf(const OutputLedger::Entry& entry) { return entry.counted + entry.reserved; }
+
 }  // namespace
 
 void OutputLedger::Measure(Entry& entry, Instant now) {
   const CallRef call = entry.call.lock();
-  const uint64_t queued = call != nullptr ? call->queued_bytes() : 0;
+  uint64_t queued = call != nullptr ? call->queued_bytes() : 0;
+  // The gateway does not count the unread end of a response, which still holds the reservation.
+  if (queued == 0 && entry.reserved > 0 && call != nullptr && !call->open()) queued = 1;
   const uint64_t sent = std::exchange(entry.sent, 0);
   const uint64_t expected = entry.queued + sent;
   entry.taken += expected - std::min(expected, queued);
@@ -40,7 +43,7 @@ void OutputLedger::Measure(Entry& entry, Instant now) {
       queued <= sent ? queued : std::clamp(entry.buffered, queued, queued + kBufferBytesMax);
 
   uint64_t counted = entry.buffered + entry.granted + entry.held;
-  if (counted < kUncountedOutputBytes) counted = 0;
+  if (counted < kUncountedOutputBytes || entry.reserved > 0) counted = 0;
   TotalFor(entry.counted) -= std::min(entry.counted, limit_);
   TotalFor(counted) += std::min(counted, limit_);
   total_bytes_ += counted - std::exchange(entry.counted, counted);
@@ -48,7 +51,7 @@ void OutputLedger::Measure(Entry& entry, Instant now) {
 
 void OutputLedger::Update(const std::shared_ptr<Entry>& entry, Instant now) {
   Measure(*entry, now);
-  if (entry->counted > 0 && !std::exchange(entry->listed, true)) entries_.push_back(entry);
+  if (MemoryOf(*entry) > 0 && !std::exchange(entry->listed, true)) entries_.push_back(entry);
   if (entries_.size() > 2 * swept_size_ + kEntriesBetweenSweeps ||
       total_bytes_ > swept_bytes_ + limit_ / 16) {
     Sweep(now);
@@ -56,9 +59,12 @@ void OutputLedger::Update(const std::shared_ptr<Entry>& entry, Instant now) {
 }
 
 void OutputLedger::Sweep(Instant now) {
+  unread_bytes_ = 0;
   std::erase_if(entries_, [&](const std::shared_ptr<Entry>& entry) {
     Measure(*entry, now);
-    entry->listed = entry->counted > 0;
+    unread_bytes_ +=
+        entry->held + std::max(entry->buffered, entry->queued > 0 ? entry->reserved : 0);
+    entry->listed = MemoryOf(*entry) > 0;
     return !entry->listed;
   });
   swept_size_ = entries_.size();
@@ -67,17 +73,20 @@ void OutputLedger::Sweep(Instant now) {
 
 size_t OutputLedger::EvictStalled(uint64_t bytes, Instant since) {
   std::vector<std::shared_ptr<Entry>> stalled;
-  uint64_t buffered = 0;
+  uint64_t freed = 0;
   for (const std::shared_ptr<Entry>& entry : entries_) {
-    buffered += entry->buffered + entry->held;
+    // An abandoned call keeps its reservation until the transport has closed it.
+    if (entry->call.expired()) freed += entry->reserved;
     if (entry->queued > 0 && entry->progress_at <= since) stalled.push_back(entry);
   }
-  if (buffered <= limit_ / 8) return 0;  // grants hold the rest, and they end by themselves
-  std::ranges::stable_sort(stalled, std::greater<>(), &Entry::counted);
+  // Flow control can hide the progress of a slow reader for seconds, so short stalls come last.
+  std::ranges::stable_sort(stalled, {}, [](const std::shared_ptr<Entry>& entry) {
+    return std::pair(MemoryOf(*entry) <= kSmallOutputBytes, entry->progress_at);
+  });
   size_t evicted = 0;
-  for (uint64_t freed = 0; freed < bytes && evicted < stalled.size(); ++evicted) {
+  for (; freed < bytes && evicted < stalled.size(); ++evicted) {
     Entry& entry = *stalled[evicted];
-    freed += entry.counted;
+    freed += MemoryOf(entry);
     if (const CallRef call = std::exchange(entry.call, {}).lock()) call->Abandon();
     Measure(entry, since);
   }

@@ -22,9 +22,10 @@ class OutputLedger {
   struct Entry {
     // The owner sets these, and then calls Update.
     std::weak_ptr<Call> call;
-    uint64_t granted = 0;  // for a response that is not sent yet
-    uint64_t held = 0;     // in the service's own queue
-    uint64_t sent = 0;     // given to the call since it was last counted
+    uint64_t granted = 0;   // for a response that is not sent yet
+    uint64_t held = 0;      // in the service's own queue
+    uint64_t sent = 0;      // given to the call since it was last counted
+    uint64_t reserved = 0;  // covers the output, which then is not in the totals
 
     uint64_t queued = 0;    // in the transport
     uint64_t buffered = 0;  // the same, plus the sent front of a buffer that is still in use
@@ -41,13 +42,15 @@ class OutputLedger {
   void Update(const std::shared_ptr<Entry>& entry, Instant now);
   // Counts all entries again, and forgets the empty ones.
   void Sweep(Instant now);
-  // Abandons calls without progress since `since`, largest first, until `bytes` are free. Returns
-  // their number. Requires a recent sweep.
+  // Abandons calls without progress since `since`, the longest stall first, until `bytes` are free
+  // or about to be. Returns their number. Requires a recent sweep.
   size_t EvictStalled(uint64_t bytes, Instant since);
 
   uint64_t small_bytes() const { return small_bytes_; }
   uint64_t large_bytes() const { return large_bytes_; }
   uint64_t total_bytes() const { return total_bytes_; }
+  // Returns the output and the reservations that waited for clients at the last sweep.
+  uint64_t unread_bytes() const { return unread_bytes_; }
   size_t size() const { return entries_.size(); }
 
  private:
@@ -64,6 +67,7 @@ class OutputLedger {
   // After the last sweep.
   size_t swept_size_ = 0;
   uint64_t swept_bytes_ = 0;
+  uint64_t unread_bytes_ = 0;
 };
 
 }  // namespace conclave::server

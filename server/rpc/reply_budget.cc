@@ -20,6 +20,9 @@ constexpr uint64_t kNotifiedBytesPerTurn = 8 << 20;
 // Large output counts as arriving one place later for each of these. Clients that have stopped
 // reading fall behind and ask for the most, so the others can pass them, but not without end.
 constexpr uint64_t kBytesPerPlace = 1 << 10;
+// Reservations of this size or more keep their order, and leave headroom for smaller ones.
+constexpr uint64_t kLargeReservationBytes = 4 << 20;
+constexpr uint64_t kReservedBytesPerPlace = 4 << 10;
 
 }  // namespace
 
@@ -52,6 +55,7 @@ bool ReplyBudget::Reservation::Extend(uint64_t bytes) {
   const uint64_t used = budget_->reserved_ + budget_->OutputBytes();
   if (budget_->waiting_ > 0 || used + bytes > budget_->options_.bytes / 2) return false;
   waiter_->bytes += bytes;
+  entry_->reserved = waiter_->bytes;
   budget_->reserved_ += bytes;
   return true;
 }
@@ -60,7 +64,7 @@ void ReplyBudget::Reservation::Keep(uint64_t bytes) {
   CHECK(waiter_ != nullptr && waiter_->admitted);
   if (bytes >= waiter_->bytes) return;
   budget_->reserved_ -= waiter_->bytes - bytes;
-  waiter_->bytes = bytes;
+  waiter_->bytes = entry_->reserved = bytes;
   budget_->Admit();
 }
 
@@ -70,7 +74,15 @@ void ReplyBudget::Reservation::Release() {
   waiter->done = nullptr;
   budget_->EndWait(*waiter);
   if (waiter->admitted) budget_->reserved_ -= waiter->bytes;
+  entry_->reserved = 0;
   budget_->Admit();
+}
+
+void ReplyBudget::Reservation::OnSent(uint64_t bytes) {
+  CHECK(waiter_ != nullptr && waiter_->admitted);
+  entry_->reserved = waiter_->bytes;
+  entry_->sent += bytes;
+  budget_->Update(entry_);
 }
 
 // ---- Counting. ----
@@ -102,12 +114,17 @@ ReplyBudgetStats ReplyBudget::stats() const {
 
 uint64_t ReplyBudget::Clipped(uint64_t bytes) const { return std::min(bytes, options_.bytes / 2); }
 
+uint64_t ReplyBudget::WithHeadroom(uint64_t bytes) const {
+  return bytes < kLargeReservationBytes ? bytes : std::min(bytes + Share() / 4, options_.bytes);
+}
+
 bool ReplyBudget::FitsShare(Use use, uint64_t bytes) const {
   if (use == kSmallOutput) return ledger_.small_bytes() <= Share();
   return (use == kReserved ? reserved_ : ledger_.large_bytes()) + bytes <= Share();
 }
 
 bool ReplyBudget::FitsBudget(Use use, uint64_t bytes) const {
+  if (use == kReserved) bytes = WithHeadroom(bytes);
   // Output within its share may never end, so a reservation of the whole budget cannot wait for it.
   const bool ignores_output = use == kReserved && OutputBytes() <= Share();
   return reserved_ + (ignores_output ? 0 : OutputBytes()) + bytes <= options_.bytes;
@@ -142,6 +159,9 @@ bool ReplyBudget::Enqueue(const std::shared_ptr<Waiter>& waiter) {
   waiter->waiting = true;
   const Use use = UseOf(*waiter);
   waiter->arrival = ++arrivals_ + (use == kLargeOutput ? waiter->bytes / kBytesPerPlace : 0);
+  if (use == kReserved) {
+    waiter->arrival += std::min(waiter->bytes, kLargeReservationBytes) / kReservedBytesPerPlace;
+  }
   // Output that can never fit its share must not block that share, so it queues with reservations.
   Queue& queue = queues_[use == kLargeOutput && waiter->bytes > Share() ? kReserved : use];
   auto place = queue.end();
@@ -249,7 +269,10 @@ void ReplyBudget::ReviewWaiters() {
 }
 
 void ReplyBudget::EvictForWaiters() {
-  if (OutputBytes() <= Share()) return;
+  // If clients hold little, the wait is for work in progress, which ends by itself. Only a
+  // reservation of nearly the whole budget needs that little too.
+  const uint64_t next = queues_[kReserved].empty() ? 0 : queues_[kReserved].front()->bytes;
+  if (ledger_.unread_bytes() <= std::min(Share(), options_.bytes - WithHeadroom(next))) return;
   const uint64_t wanted = IsOverdrawn() ? OutputBytes() - options_.bytes : wanted_bytes_;
   if (wanted > 0) evicted_ += ledger_.EvictStalled(wanted, lane_->Now() - options_.stalled_after);
 }

@@ -2,9 +2,10 @@
 //
 // A long read takes a Reservation before it starts. Any other response is admitted by its size
 // (reply_account.h), and counts until its client has taken it. Requests that do not fit wait in the
-// order of their arrival. Reservations, large output and small output can each use an eighth of the
-// budget whatever the others hold, so the total can exceed the budget by a quarter. While requests
-// wait, calls whose clients have stopped reading are abandoned. On the main event loop.
+// order of their arrival, but small ones can pass large ones. Reservations, large output and small
+// output can each use an eighth of the budget whatever the others hold, so the total can exceed the
+// budget by a quarter. While requests wait, calls whose clients have stopped reading are abandoned,
+// whether they hold a reservation or output. On the main event loop.
 #pragma once
 
 #include <array>
@@ -55,7 +56,9 @@ class ReplyBudget final : public OutputMeter {
   // A place in the queue, then bytes of the budget. The destructor releases both.
   class Reservation {
    public:
-    Reservation() = default;
+    // `call` is abandoned if its client stops reading while other requests wait.
+    explicit Reservation(const CallRef& call = nullptr)
+        : entry_(std::make_shared<OutputLedger::Entry>(OutputLedger::Entry{.call = call})) {}
     ~Reservation() { Release(); }
     Reservation(const Reservation&) = delete;
     Reservation& operator=(const Reservation&) = delete;
@@ -68,8 +71,11 @@ class ReplyBudget final : public OutputMeter {
     // Releases all but `bytes`.
     void Keep(uint64_t bytes);
     void Release();
+    // Counts bytes that were just given to the call.
+    void OnSent(uint64_t bytes);
 
    private:
+    const std::shared_ptr<OutputLedger::Entry> entry_;
     ReplyBudget* budget_ = nullptr;
     std::shared_ptr<Waiter> waiter_;
   };
@@ -81,6 +87,8 @@ class ReplyBudget final : public OutputMeter {
   bool Rejects(const google::protobuf::MessageLite& reply) override;
   // Returns true if output that could not wait has reached twice the budget.
   bool IsOverdrawn() const { return OutputBytes() / 2 >= options_.bytes; }
+  // Returns true if more than half of the budget waits for clients to read.
+  bool IsHeldByClients() const { return ledger_.unread_bytes() > options_.bytes / 2; }
 
   uint64_t bytes() const { return options_.bytes; }
   ReplyBudgetStats stats() const;
@@ -106,6 +114,8 @@ class ReplyBudget final : public OutputMeter {
   uint64_t OutputBytes() const { return ledger_.small_bytes() + ledger_.large_bytes(); }
   // A response above half of the budget needs only that half to be free.
   uint64_t Clipped(uint64_t bytes) const;
+  // Returns how much of the budget a reservation of `bytes` needs to be free.
+  uint64_t WithHeadroom(uint64_t bytes) const;
   bool FitsShare(Use use, uint64_t bytes) const;
   bool FitsBudget(Use use, uint64_t bytes) const;
 

@@ -59,6 +59,41 @@ TEST(OutputLedger, DoesNotEvictAClientForItsBusyIoThread) {
   }
 }
 
+TEST(ReplyBudget, EvictsTheLongestStalledReservationAndWaitsForItsRelease) {
+  ManualExecutor lane;
+  ReplyBudget budget({.bytes = 64 << 20}, &lane);
+  std::vector<std::shared_ptr<FakeCall>> calls;
+  std::deque<ReplyBudget::Reservation> held;
+  for (const uint64_t mebibytes : {10, 20, 30}) {
+    calls.emplace_back(std::make_shared<FakeCall>())->BlockOutput(1 << 20);
+    held.emplace_back(calls.back()).Reserve(&budget, mebibytes << 20, [](const absl::Status&) {});
+    held.back().OnSent(1 << 20);
+    for (int i = 0; i < 80; ++i) lane.Advance(Milliseconds(50));
+  }
+  EXPECT_EQ(budget.stats().evicted, 0u) << "no request waits";
+  ReplyAccount get(&budget);
+  get.Wait(9 << 20, [] {});
+  for (int i = 0; i < 20; ++i) lane.Advance(Milliseconds(50));
+  EXPECT_TRUE(calls[0]->abandoned());
+  EXPECT_EQ(budget.stats().evicted, 1u);
+  held[0].Release();
+  EXPECT_EQ(get.granted(), 9u << 20);
+}
+
+TEST(ReplyBudget, EvictsAFinishedCallForAReservationOfTheWholeBudget) {
+  ManualExecutor lane;
+  ReplyBudget budget({.bytes = 64 << 20}, &lane);
+  const auto call = std::make_shared<FakeCall>();
+  ReplyBudget::Reservation small(call);
+  small.Reserve(&budget, 100'000, [](const absl::Status&) {});
+  small.OnSent(100'000);
+  call->Finish(absl::OkStatus());
+  ReplyBudget::Reservation all;
+  all.Reserve(&budget, budget.bytes(), [](const absl::Status&) {});
+  for (int i = 0; i < 80; ++i) lane.Advance(Milliseconds(50));
+  EXPECT_TRUE(call->abandoned());
+}
+
 TEST(ReplyAccount, SmallerOutputPassesTheStreamsThatWaitForMore) {
   for (const uint64_t backlog : {3 << 20, 6 << 20}) {
     ManualExecutor lane;

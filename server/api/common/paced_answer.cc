@@ -21,7 +21,7 @@ void EncodedAnswer::Encode(const google::protobuf::MessageLite& response, size_t
 }
 
 PacedAnswer::PacedAnswer(const ApiContext& context, CallRef call)
-    : context_(context), call_(std::move(call)) {}
+    : context_(context), call_(std::move(call)), reservation_(call_) {}
 
 void PacedAnswer::Start(uint64_t bytes) {
   ReserveAnew(std::min(bytes, context_.reply_budget->bytes()), [this] {
@@ -62,8 +62,10 @@ bool PacedAnswer::HasRoom() {
 
 void PacedAnswer::Send(std::string part) {
   if (part.empty()) return;  // a message may be whole already
-  sent_ += part.size();
+  const size_t bytes = part.size();
+  sent_ += bytes;
   call_->SendPart(std::move(part));
+  reservation_.OnSent(bytes);
 }
 
 void PacedAnswer::SendMessage(std::string message) {
@@ -75,8 +77,12 @@ void PacedAnswer::FinishWith(EncodedAnswer answer) {
   if (answer.bytes.size() < answer.size) {
     return call_->Finish(AnswerTooLarge(answer.size, context_.options->max_response_bytes));
   }
-  reservation_.Keep(answer.size);
   SendMessage(std::move(answer.bytes));
+  FinishSent();
+}
+
+void PacedAnswer::FinishSent() {
+  reservation_.Keep(sent_);
   call_->Finish(absl::OkStatus());
 }
 

@@ -35,7 +35,7 @@ class PacedAnswer : public StreamHandler {
   PacedAnswer(const ApiContext& context, CallRef call);
 
   // Begins, once `bytes` of the budget, or all of it if it is less, are reserved.
-  void Start(uint64_t bytes);
+  virtual void Start(uint64_t bytes);
 
   void OnMessage(std::string_view) override {}
   void OnWritable() override;
@@ -55,6 +55,8 @@ class PacedAnswer : public StreamHandler {
   bool HasRoom();
   void Send(std::string part);
   void SendMessage(std::string message);  // whole, and one of several
+  // Ends the call with OK, and keeps no more memory than was sent.
+  void FinishSent();
   // Sends the one response there is.
   void FinishWith(EncodedAnswer answer);
 

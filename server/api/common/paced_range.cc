@@ -1,5 +1,6 @@
 #include "server/api/common/paced_range.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/probe.h"
@@ -12,6 +13,27 @@ namespace conclave::server {
 PacedRange::PacedRange(const ApiContext& context, CallRef call,
                        const etcdserverpb::RangeRequest& request)
     : PacedAnswer(context, std::move(call)), request_(request) {}
+
+void PacedRange::Start(uint64_t bytes) {
+  const ReplyBudget& budget = *context().reply_budget;
+  if (!budget.IsHeldByClients()) return PacedAnswer::Start(bytes);
+  // Measuring needs no memory. Its reservation bounds the queues of the reader threads.
+  constexpr uint64_t kMeasurementsPerBudget = 128;
+  ReserveAnew(std::min(bytes, budget.bytes() / kMeasurementsPerBudget),
+              [this, bytes] { MeasureAndStart(bytes); });
+}
+
+void PacedRange::MeasureAndStart(uint64_t bytes_max) {
+  if (!FindView(/*needs_total=*/true)) return;
+  ReadFrom(progress_, {.keys_max = SIZE_MAX, .bytes_max = bytes_max / 4, .measure = true},
+           [this, bytes_max](const kv::RangePiece& piece) {
+             // The size holds only in this view. A large range may wait long, so it keeps none.
+             if (piece.last) return PacedAnswer::Start(2 * piece.bytes + kUncountedOutputBytes);
+             Unpin();
+             progress_ = {};
+             PacedAnswer::Start(bytes_max);
+           });
+}
 
 void PacedRange::OnClosed() {
   Unpin();

@@ -20,6 +20,9 @@ class PacedRange : public PacedAnswer {
  public:
   PacedRange(const ApiContext& context, CallRef call, const etcdserverpb::RangeRequest& request);
 
+  // Starts with `bytes` reserved, which are enough for a range of any size. While slow clients hold
+  // the budget, it measures the range first, and a small one reserves only twice its size.
+  void Start(uint64_t bytes) override;
   void OnClosed() override;
 
  protected:
@@ -51,6 +54,7 @@ class PacedRange : public PacedAnswer {
 
  private:
   bool HasView() const { return held_ != nullptr && held_->view != nullptr; }
+  void MeasureAndStart(uint64_t bytes_max);
   absl::Status Pin(bool needs_total);
   void Hold(std::unique_ptr<kv::RangeView> view);
   void OnCompacted();

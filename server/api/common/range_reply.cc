@@ -367,7 +367,7 @@ class StreamedRange : public RangeInTurn {
               piece.last ? EncodedHeader() + EncodedEnd(piece.count, piece.progress.more) : "");
     if (piece.last) {
       Unpin();
-      return call().Finish(absl::OkStatus());
+      return FinishSent();
     }
     if (SEEDED_BUG(kRangeStreamNotPinned)) {
       Unpin();

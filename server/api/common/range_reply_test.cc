@@ -343,6 +343,7 @@ TEST(RangeReplyTest, WhoLeavesGivesEverythingBackAtOnce) {
 TEST(RangeReplyTest, WhoFindsNoMemoryIsToldSo) {
   ApiOptions options = SmallPieces();
   options.ranges.budget.bytes = 40'000;
+  options.ranges.budget.wait_max = Seconds(2);  // before the stopped client is evicted
   TestApi api(1, options);
   api.PutMany(2100, 50);
   StoppedStream stopped(&api);

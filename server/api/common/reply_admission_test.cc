@@ -174,5 +174,89 @@ TEST_F(ReplyAdmissionTest, ResponsesThatOutgrowTheirEstimateStopAtTwiceTheBudget
   EXPECT_TRUE(absl::IsResourceExhausted(clients_.back()->status().value()));
 }
 
+// Large reads with the budget of a member that has 480 MiB, which 12 lists would fill exactly.
+class SlowReadersTest : public ::testing::Test {
+ protected:
+  using Client = std::shared_ptr<FakeCall>;
+
+  SlowReadersTest()
+      : api_(1, {.ranges = {.budget = {.bytes = 60 << 20}, .collected_bytes_max = 1 << 20}}) {
+    api_.PutMany(1000, 10);
+    for (int i = 0; i < 30; ++i) api_.Put("big" + std::to_string(i), std::string(100'000, 'v'));
+  }
+
+  static etcdserverpb::RangeRequest From(const std::string& key, int64_t limit = 0) {
+    etcdserverpb::RangeRequest request;
+    request.set_key(key);
+    request.set_range_end("z");
+    request.set_limit(limit);
+    return request;
+  }
+  Client Start(const std::string& method, const google::protobuf::Message& request) {
+    return api_.Start(0, "/etcdserverpb." + method, request.SerializeAsString());
+  }
+  // Starts slow clients until one has to wait.
+  void Fill(const std::string& method, const google::protobuf::Message& request) {
+    while (stats().waiting == 0) {
+      slow_.emplace_back(Start(method, request))->BlockOutputAfterSend(1 << 20);
+      Step();
+    }
+  }
+  void Step() {
+    api_.Run(Milliseconds(100));
+    for (const Client& call : slow_) {
+      if (call->abandoned()) call->Close();
+      if (!call->Writable()) call->BlockOutput(call->queued_bytes() - bytes_per_step_);
+    }
+  }
+  absl::Status Ask(const std::string& method, const google::protobuf::Message& request) {
+    const Client call = Start(method, request);
+    while (call->open()) Step();
+    call->Close();
+    return call->status().value();
+  }
+  ReplyBudgetStats stats() { return api_.member(0).reply_budget().stats(); }
+
+  TestApi api_;
+  std::vector<Client> slow_;
+  size_t bytes_per_step_ = 0;
+};
+
+TEST_F(SlowReadersTest, StalledListsAreEvicted) {
+  Fill("KV/Range", From("big"));
+  EXPECT_EQ(Ask("KV/Range", From("big")), absl::OkStatus());
+  EXPECT_EQ(stats().evicted, 2);
+}
+
+TEST_F(SlowReadersTest, StalledStreamsAndSnapshotsAreEvicted) {
+  slow_.emplace_back(Start("Maintenance/Snapshot", etcdserverpb::SnapshotRequest()))
+      ->BlockOutputAfterSend(1 << 20);
+  Fill("KV/RangeStream", From("big"));
+  EXPECT_EQ(Ask("KV/Range", From("big")), absl::OkStatus());
+  EXPECT_TRUE(slow_[0]->abandoned() && slow_[1]->abandoned());
+}
+
+TEST_F(SlowReadersTest, StalledTransactionsAreEvicted) {
+  etcdserverpb::TxnRequest txn;
+  *txn.add_success()->mutable_request_range() = From("big");
+  Fill("KV/Txn", txn);
+  EXPECT_EQ(Ask("KV/Txn", txn), absl::OkStatus());
+  EXPECT_TRUE(slow_[0]->abandoned());
+}
+
+TEST_F(SlowReadersTest, ClientsThatReadStayAndSmallRangesPassThem) {
+  bytes_per_step_ = 1000;
+  Fill("KV/Range", From("big"));
+  EXPECT_EQ(Ask("KV/Range", From("1", 500)), absl::OkStatus());
+  EXPECT_EQ(Ask("KV/RangeStream", From("1", 3)), absl::OkStatus());
+  etcdserverpb::RangeRequest oldest = From("1", 1);
+  oldest.set_range_end("2");
+  oldest.set_sort_target(etcdserverpb::RangeRequest::CREATE);
+  EXPECT_EQ(Ask("KV/Range", oldest), absl::OkStatus());
+  EXPECT_EQ(stats().waiting, 1) << "they have passed the large list";
+  EXPECT_EQ(Ask("KV/Range", From("big")), kv::ErrTooManyRangeBytes());
+  EXPECT_EQ(stats().evicted, 0);
+}
+
 }  // namespace
 }  // namespace conclave::server
