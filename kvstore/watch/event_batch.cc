@@ -20,7 +20,7 @@ void EventBatch::Add(const EventView& event, HistoryView::Load load,
     const bool unfiltered = catching_up && SEEDED_BUG(kFilterIgnoredOnCatchUp);
     if (!watcher->Wants(event.is_delete) && !unfiltered) continue;
     Delivery& delivery = DeliveryTo(watcher, revision);
-    if (delivery.blocked) continue;
+    if (delivery.blocked || delivery.full) continue;
 
     Slice& slice = forms[watcher->prev_kv];
     if (slice.end == 0) {
@@ -35,7 +35,12 @@ void EventBatch::Add(const EventView& event, HistoryView::Load load,
     delivery.last_revision = revision;
     delivery.size.bytes += slice.end - slice.begin;
     ++delivery.size.events;
-    if (!delivery.slices.empty() && delivery.slices.back().end == slice.begin) {
+    // Only a single revision may exceed the limit, above which gRPC clients reject a message.
+    delivery.full = revision != delivery.first_revision &&
+                    delivery.size.bytes + kResponseOverheadMax > options_->catch_up_bytes_max;
+    if (delivery.full) {
+      delivery.size = delivery.before_last_revision;
+    } else if (!delivery.slices.empty() && delivery.slices.back().end == slice.begin) {
       delivery.slices.back().end = slice.end;
     } else {
       delivery.slices.push_back(slice);

@@ -33,6 +33,7 @@ class EventBatch {
     bool blocked = false;  // the stream was not writable, so nothing was encoded
     int64_t first_revision = 0;
     int64_t last_revision = 0;
+    bool full = false;  // last_revision did not fit, and begins the next response
     Size size = {};
     Size before_last_revision = {};
     absl::InlinedVector<Slice, 1> slices = {};

@@ -267,6 +267,11 @@ void Hub::SendBatch(int64_t header_revision) {
         watcher->stream->SendEvents(watcher, header_revision, encoded, events);
       }
       watcher->stream->SendEvents(watcher, header_revision, encoded, events);
+      if (delivery.full) {
+        Stop(watcher);
+        watcher->next_revision = delivery.last_revision;
+        unsynced_.AddReady(watcher);
+      }
     }
   }
   batch_.Clear();

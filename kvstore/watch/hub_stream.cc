@@ -21,10 +21,6 @@ constexpr std::string_view kEmptyRangeReason = "mvcc: watcher range is empty";
 constexpr std::string_view kDuplicateIdReason =
     "mvcc: duplicate watch ID provided on the WatchStream";
 
-// What a WatchResponse with events can take besides them: header (four numbers), watch_id and
-// fragment, each at its longest.
-constexpr size_t kResponseOverheadMax = 64;
-
 constexpr size_t kHeldRepliesMax = 16'384;
 
 }  // namespace

@@ -18,6 +18,9 @@
 
 namespace conclave::kv {
 
+// The largest size of a WatchResponse without its events: header, watch_id and fragment.
+inline constexpr size_t kResponseOverheadMax = 64;
+
 class Hub;
 
 class HubStream final : public WatchStream {

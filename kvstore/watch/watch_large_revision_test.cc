@@ -153,7 +153,49 @@ TEST_F(WatchLargeRevisionTest, PreviousValuesCountTowardTheSizeOfACatchUpRespons
   Watch({.key = "k", .range_end = "l", .start_revision = kDeleted, .prev_kv = true});
   CatchUp();
   EXPECT_EQ(DeletesWithPreviousValue(), kKeys);
-  for (const ReceivedMessage& response : sink_.messages()) EXPECT_LT(response.encoded_bytes, 2200u);
+  for (const ReceivedMessage& response : sink_.messages()) EXPECT_LT(response.encoded_bytes, 2000u);
+}
+
+class WatchResponseSizeTest : public HubFixture {
+ protected:
+  // Expects `count` events in order, in whole revisions and within gRPC's default message limit.
+  void ExpectEvents(size_t count) {
+    constexpr size_t kHeaderAndIdBytesMax = 57;
+    CatchUp();
+    int64_t last = 0;
+    for (const ReceivedMessage& response : sink_.Take()) {
+      ASSERT_FALSE(response.events.empty());
+      const int64_t first = response.events.front().kv().mod_revision();
+      EXPECT_GE(first, last + (response.message.bytes_before > 0 ? 0 : 1));
+      last = response.events.back().kv().mod_revision();
+      EXPECT_TRUE(first == last || response.encoded_bytes + kHeaderAndIdBytesMax <= 4'194'304)
+          << response.encoded_bytes;
+      count -= response.events.size();
+    }
+    EXPECT_EQ(count, 0u);
+  }
+};
+
+TEST_F(WatchResponseSizeTest, OnlyASingleRevisionExceedsTheDefaultLimitOfGrpc) {
+  // With 524,260 bytes, four revisions exceed the limit only together with the header.
+  for (const size_t bytes : {300'000, 524'260, 900'000}) {
+    for (const bool prev_kv : {false, true}) {
+      Restart({});
+      WatchCreate watch{.key = "a", .range_end = "z", .prev_kv = prev_kv};
+      Watch(watch);
+      watch.start_revision = history_.revision() + 1;
+      sink_.set_writable(false);
+      const std::string value(bytes, 'v');
+      for (int i = 0; i < 4; ++i) Apply({{"a", value}, {"b", value}});
+      Apply({{"a", value}, {"b", value}, {"c", value}, {"d", value}, {"e", value}});
+      sink_.set_writable(true);
+      stream_->Resume();
+      ExpectEvents(13);
+      Restart({});
+      Watch(watch);
+      ExpectEvents(13);
+    }
+  }
 }
 
 }  // namespace
