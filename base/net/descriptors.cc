@@ -1,6 +1,7 @@
 #include "base/net/descriptors.h"
 
 #include <sys/resource.h>
+#include <sys/socket.h>
 
 #include <algorithm>
 
@@ -54,5 +55,7 @@ DescriptorPlan DescriptorsOfThisProcess() {
   if (getrlimit(RLIMIT_NOFILE, &limit) != 0) limit.rlim_cur = 1024;
   return DivideDescriptors(limit.rlim_cur);
 }
+
+bool ShutDownSocket(int fd) { return ::shutdown(fd, SHUT_RDWR) == 0; }
 
 }  // namespace conclave::server

@@ -1,6 +1,6 @@
 // How the file descriptors that the process may have are divided between the clients and what must
 // always get one: a member that cannot open a table or the next segment of its log has to end.
-// Pure, but for the two functions that ask the system.
+// Pure, but for the functions that call the system.
 #pragma once
 
 #include <cstddef>
@@ -24,5 +24,9 @@ DescriptorPlan DivideDescriptors(size_t limit);
 void RaiseDescriptorLimit();
 // For the limit of this process as it is.
 DescriptorPlan DescriptorsOfThisProcess();
+
+// Ends a connection from any thread. Its owner sees the end of input, and still has to close `fd`.
+// Returns false if the socket is not connected.
+bool ShutDownSocket(int fd);
 
 }  // namespace conclave::server

@@ -135,7 +135,7 @@ class CertRevoke : public Command {
     Print(fmt::format(
         "To put this into effect, install {} on every member, read replica and spare.\n"
         "`conclavectl doctor` warns while their lists differ. It cannot check a stopped spare.\n"
-        "Open connections stay open until you restart the members, one at a time.\n",
+        "Each member then closes the connections of these certificates within 5 s.\n",
         Visible(folder_ + credentials::kMemberFolder)));
     if (std::ranges::count(added, "root", &credentials::CertificateFacts::name) != 0)
       WarnIfRootIsLockedOut(folder);

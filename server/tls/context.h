@@ -56,6 +56,10 @@ class TlsContext {
   const std::optional<Expiry>& ca_expiry() const { return ca_expiry_; }
   // Returns the loaded CAs and revocations.
   std::shared_ptr<const TlsTrust> trust() const { return trust_; }
+  // Returns true if a certificate of a verified chain is revoked.
+  bool Revokes(const STACK_OF(X509) * chain) const {
+    return revoked_.FindRevoked(chain) != nullptr;
+  }
 
  private:
   TlsContext(const TlsSettings& settings, TlsEnd end);

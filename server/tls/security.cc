@@ -10,6 +10,7 @@
 #include "fmt/format.h"
 #include "server/tls/context_source.h"
 #include "server/tls/remote_names.h"
+#include "server/tls/revocable_connections.h"
 
 namespace conclave::server {
 
@@ -54,6 +55,9 @@ class TlsSecurity::Ends : public std::enable_shared_from_this<Ends> {
       const std::time_t now = std::time(nullptr);
       if (const auto& own = (*context)->own_expiry()) expiry_->OnLoaded(own_use, *own, now);
       if (const auto& ca = (*context)->ca_expiry()) expiry_->OnLoaded(ca_use, *ca, now);
+      if (const size_t closed = clients_->CloseRevoked(*context); closed > 0) {
+        log_(fmt::format("closed client connections with revoked certificates: {}", closed));
+      }
     }
     lane_->RunAfter(kExpiryCheckInterval, [self = shared_from_this(), end, own_use, ca_use] {
       self->WatchExpiry(end, own_use, ca_use);
@@ -124,6 +128,7 @@ class TlsSecurity::Ends : public std::enable_shared_from_this<Ends> {
       // Members report their own certificates.
       if (what_ != "peer") {
         stream->KeepInUse(expiry_->clients().OnConnected({expiry.subject, expiry.time}, now));
+        clients_->Add(*stream);
       }
     }
     if (!settings_.checks_remote_address || certificate == nullptr || !remote.has_value()) {
@@ -182,6 +187,7 @@ class TlsSecurity::Ends : public std::enable_shared_from_this<Ends> {
   ExpiryMonitor* const expiry_;
   TlsContextSource acceptor_;
   TlsContextSource dialer_;
+  const std::shared_ptr<RevocableConnections> clients_ = std::make_shared<RevocableConnections>();
   std::map<TlsEnd, std::string> watched_uses_;
   Instant period_began_;
   std::set<std::string> logged_;  // in this period: addresses and reasons

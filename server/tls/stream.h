@@ -11,6 +11,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "base/net/byte_stream.h"
@@ -43,8 +44,10 @@ class TlsStream final : public ByteStream {
   bool heard() const { return heard_; }
   // Returns the expiry of the other end's certificate. Requires a peer_certificate().
   Expiry PeerExpiry() const { return ExpiryOf(SSL_get0_peer_certificate(ssl_.get())); }
-  // Keeps the result of ClientsInUse::OnConnected until the stream is destroyed.
-  void KeepInUse(std::shared_ptr<const void> use) { certificate_use_ = std::move(use); }
+  // Returns the other end's verified chain, which never changes after the handshake.
+  const STACK_OF(X509) * PeerChain() const { return SSL_get0_verified_chain(ssl_.get()); }
+  // Keeps `use` until the stream is destroyed, and releases it before the chain and the socket.
+  void KeepInUse(std::shared_ptr<const void> use) { uses_.push_back(std::move(use)); }
 
   int fd() const override { return socket_->fd(); }
   Input Read(char* buffer, size_t size, size_t portion) override;
@@ -74,8 +77,8 @@ class TlsStream final : public ByteStream {
   const std::unique_ptr<ByteStream> socket_;
   SslPtr ssl_;
   std::optional<PeerCertificate> peer_certificate_;
-  std::shared_ptr<const void> certificate_use_;
-  std::string sealed_;  // records to be sent
+  std::vector<std::shared_ptr<const void>> uses_;  // must follow socket_ and ssl_
+  std::string sealed_;                             // records to be sent
   size_t sealed_sent_ = 0;
   uint64_t taken_ = 0;  // by all calls of Write
   // Values of `taken_` at which a record must end. Unlike a deque, an empty list needs no memory.

@@ -347,6 +347,24 @@ class CertsTest(unittest.TestCase):
         for user in ("ada", "bob"):
             self.ask(member, "get", "k", user=user)
 
+    def test_revocation_closes_only_the_watch_of_the_revoked_client(self) -> None:
+        member, = self.cluster().members
+        watches = {}
+        for user in ("ada", "bob"):
+            link = http.client.HTTPSConnection("127.0.0.1", member.client_port, timeout=HANG_LIMIT_S, context=self.issue(user))
+            self.addCleanup(link.close)
+            link.request("POST", "/v3/watch", json.dumps({"create_request": KEY}))
+            watches[user] = link.getresponse()
+            self.assertIn(b"created", watches[user].readline())
+        self.cert("revoke", "ada")
+        give_member_folder(self.certs, member)
+        wait_for_log(member, "closed client connections with revoked certificates: 1")
+        self.ask(member, "put", "k", "secret")
+        self.assertIn(b"events", watches["bob"].readline())
+        with self.assertRaises(http.client.IncompleteRead) as closed:
+            watches["ada"].read()
+        self.assertEqual(closed.exception.partial, b"")
+
     def test_revocation_lists_of_the_folder_and_the_flag_both_apply_and_survive_corruption(self):
         self.cert("init")
         revoked, crl = [self.issue("ada"), self.issue("bob")], self.certs / "member/client.crl"
