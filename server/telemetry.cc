@@ -12,6 +12,7 @@
 #include "server/logging/log_session.h"
 #include "server/membership/leader/autopilot.h"
 #include "server/metrics/process_metrics.h"
+#include "server/stages/disk_quorum.h"
 
 namespace conclave::server {
 
@@ -58,7 +59,7 @@ void ReadWriteFailures(Node& node, ServerReading& reading) {
   reading.corrupt_alarm = node.store().IsCorrupt();
   reading.disk_free_bytes = node.space().free_bytes();
   reading.disk_short = node.space().low();
-  reading.disk_stalled = node.stalled();
+  reading.disk_stalled = node.disks().ReportedLevel(node.id()) == DiskLevel::kStalled;
   reading.large_leases = LeaseLimit::LargeLeases(node).size();
 }
 

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <string>
 
 namespace conclave::health {
@@ -27,7 +28,7 @@ Quorum QuorumOf(const Cluster& cluster) {
     ++quorum.voters;
     if (!member.answers) continue;
     ++quorum.answering;
-    if (member.leader != 0) ++quorum.following;
+    if (member.leader != 0 && !member.is_stalled) ++quorum.following;
     if (member.leader == member.id &&
         (quorum.leader == nullptr || member.term > quorum.leader->term)) {
       quorum.leader = &member;
@@ -54,6 +55,10 @@ Check CheckQuorum(const Cluster& cluster) {
                "Start all nodes of --join. If they are running, read their logs.");
   } else if (!cluster.has_member_list) {
     AddFinding(check, kOutage, "", "No endpoint has a working leader.", kElectionRemedy);
+  } else if (quorum.leader != nullptr &&
+             std::ranges::any_of(cluster.members, &Member::is_stalled)) {
+    AddFinding(check, kOutage, "", "Too few voting members can store writes, so all writes fail.",
+               "Free space on the full disks, or start the stopped members.");
   } else if (quorum.answering >= quorum.needed) {
     AddFinding(
         check, kOutage, "",

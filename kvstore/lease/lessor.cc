@@ -226,7 +226,7 @@ LeaseSize LeaseSize::Of(std::string_view key, int64_t sign) {
 void Lessor::CountKeys() {
   if (leases_.empty()) return;
   // A corrupt block only makes a size too small, and must not prevent the start.
-  const CorruptionGuard guard(CorruptionGuard::Covers::kAllWithoutPeers);
+  const CorruptionGuard guard(CorruptionGuard::Peers::kNotAsked);
   const std::string begin(1, kAttachmentPrefix);
   const std::unique_ptr<Iterator> it = engine_->NewIterator();
   it->SetBounds(begin, std::string(1, kAttachmentPrefix + 1));

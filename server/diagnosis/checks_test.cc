@@ -342,6 +342,14 @@ TEST(DiagnosisTest, TrustComparesHashesAndIsUnknownForAnEarlierRelease) {
   EXPECT_EQ(CheckOf(facts, "trust").result(), Reported::UNKNOWN);
 }
 
+TEST(DiagnosisTest, AStalledVoterDoesNotCountForTheQuorum) {
+  ClusterFacts facts = Healthy(3);
+  facts.members[1].vitals->set_disk_stalled(true);
+  EXPECT_THAT(Found(facts), ElementsAre("tolerance", "disk"));
+  Silence(facts.members[2]);
+  EXPECT_EQ(Diagnose(facts).health(), Reported::UNAVAILABLE);
+}
+
 TEST(DiagnosisTest, AZoneIsReportedIfItsLossWouldCostTheQuorum) {
   const auto found = [](const std::string& zones) {
     ClusterFacts facts = Healthy(zones.size());

@@ -127,6 +127,11 @@ DiskLevel DiskQuorum::LevelOf(raft::NodeId member) const {
   const std::vector<raft::PeerStatus> peers = parts_.replica->core().Status().peers;
   const auto peer = std::ranges::find(peers, member, &raft::PeerStatus::id);
   if (peer == peers.end() || !peer->recently_active) return DiskLevel::kStalled;
+  return ReportedLevel(member);
+}
+
+DiskLevel DiskQuorum::ReportedLevel(raft::NodeId member) const {
+  if (member == parts_.member) return level_;
   const auto report = reports_.find(member);
   const bool is_current =
       report != reports_.end() && parts_.executor->Now() - report->second.at < kReportLifetime;

@@ -55,6 +55,8 @@ class DiskQuorum {
   bool IsDispensable() const { return majority_ && *majority_ > level_; }
   // Returns true if this member is stalled and dispensable, so clients must use the others.
   bool stalled() const { return stalled_; }
+  // Returns the level of this member, or the one that another member has recently reported to it.
+  DiskLevel ReportedLevel(raft::NodeId member) const;
   // Returns true on a leader that has a majority with space, if `member` is down or stalled.
   bool ContinuesWithout(raft::NodeId member) const;
 

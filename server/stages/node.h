@@ -111,6 +111,7 @@ class Node : private ReplicaOwner {
   kv::Engine& engine() { return *storage_->engine; }
   ApplyStage& apply() { return apply_; }
   SpaceWatch& space() { return space_; }
+  const DiskQuorum& disks() const { return *disks_; }
   const PressureCompactor& pressure() const { return *pressure_; }
   LeaseStage& leases() { return leases_; }
   LongReads& long_reads() { return long_reads_; }

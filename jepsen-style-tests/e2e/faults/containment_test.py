@@ -49,6 +49,7 @@ class ContainmentTest(unittest.TestCase):
         self.assert_ends(watch)
         self.assertEqual((full.metric("conclave_disk_stalled"), leader.metric("conclave_alarm_nospace")), (1, 0))
         self.assertIn("serves no clients", nodes.ctl("doctor", via=[leader], status=8))
+        self.assertIn("unhealthy", leader.request("/v3/cluster/member/remove", {"ID": str(leader.ids()[1])})[1])
         nodes.ctl("put", "k", "last", via=[full, leader])
 
         self.assertTrue(full.is_running())

@@ -11,6 +11,7 @@
 #include "kvstore/proto/roster.pb.h"
 #include "server/bootstrap/identity.h"
 #include "server/config/url.h"
+#include "server/stages/disk_quorum.h"
 
 namespace conclave::server {
 
@@ -467,7 +468,8 @@ std::vector<VoterHealth> MemberKeeper::Voters() const {
     if (member.islearner()) continue;
     VoterHealth voter{.id = raft::NodeId(member.id()), .started = IsStarted(member)};
     const bool self = voter.id == node_->id();
-    const std::optional<Instant> since = peers_->ConnectedSince(voter.id);
+    std::optional<Instant> since = peers_->ConnectedSince(voter.id);
+    if (node_->disks().ReportedLevel(voter.id) == DiskLevel::kStalled) since.reset();
     voter.connected = self || since.has_value();
     voter.steady = self || (since && now - *since >= options_.health_interval);
     voters.push_back(voter);
