@@ -178,8 +178,6 @@ constexpr Story kStories[] = {
     // ---- Disk trouble. ----
     {kHungDiskEndured, "a member whose disk hangs goes on for ever", "disk: a hung disk endured"},
     {kFullDiskUntold, "a majority of full disks raises no alarm", "space: no alarm"},
-    {kMinorityRaisesNoSpace, "one voter's full disk stops the writes of a healthy majority",
-     "space: minority alarm"},
     {kPutWithoutSpace, "puts are taken while a member is out of space", "space: put taken"},
     {kDeleteNeedsSpace, "deletes are refused while a member is out of space",
      "space: delete refused"},
@@ -457,6 +455,8 @@ constexpr Story kStories[] = {
     {kIndexServesLaterReads, "a read index also serves reads that arrived after it was requested",
      "linearizability"},
     {kReturnedKeyIgnored, "the scrubber ignores a deleted key that has returned", "scrub"},
+    {kMinorityRaisesNoSpace, "one voter's full disk stops the writes of a healthy majority",
+     "space: minority alarm"},
 };
 
 #define CONCLAVE_NAME(name, number) std::string_view(#name),

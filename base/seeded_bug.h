@@ -108,7 +108,6 @@
   /* Disk trouble. */                   \
   BUG(kHungDiskEndured, 83)             \
   BUG(kFullDiskUntold, 84)              \
-  BUG(kMinorityRaisesNoSpace, 248)      \
   BUG(kPutWithoutSpace, 85)             \
   BUG(kDeleteNeedsSpace, 86)            \
   /* Membership, snapshots, loss. */    \
@@ -275,7 +274,9 @@
   /* Late read indexes. */              \
   BUG(kIndexServesLaterReads, 246)      \
   /* Deleted keys that return. */       \
-  BUG(kReturnedKeyIgnored, 247)
+  BUG(kReturnedKeyIgnored, 247)         \
+  /* Faults of a minority. */           \
+  BUG(kMinorityRaisesNoSpace, 248)
 
 namespace conclave {
 

@@ -136,7 +136,7 @@ Server::~Server() {
   metrics_only_.reset();
   telemetry_.reset();  // the member and the peers outlive it, and their callbacks check for null
   if (removal_timer_ != 0) loop_->CancelTimer(removal_timer_);
-  if (shedding_timer_ != 0) loop_->CancelTimer(shedding_timer_);
+  if (redirect_timer_ != 0) loop_->CancelTimer(redirect_timer_);
 }
 
 absl::StatusOr<std::unique_ptr<Server>> Server::Start(const ServerConfig& config,
@@ -151,7 +151,7 @@ absl::StatusOr<std::unique_ptr<Server>> Server::Start(const ServerConfig& config
   if (absl::Status status = server->StartClients(); !status.ok()) return status;
   LogConsoleAddress(config);
   server->node_->Start();
-  server->ShedClientsWithoutLeader();
+  server->RedirectClientsWithoutLeader();
   return server;
 }
 
@@ -352,7 +352,7 @@ void Server::OnRoleChange(const raft::RoleChange& change) {
       {{"role", raft::ToString(change.role)},
        {"term", change.term.value()},
        {"leader", HexId(change.leader.value())}});
-  ShedClientsWithoutLeader();
+  RedirectClientsWithoutLeader();
 }
 
 void Server::ForEachClientServer(const std::function<void(Http2Server&)>& action) {
@@ -364,29 +364,31 @@ void Server::ForEachClientServer(const std::function<void(Http2Server&)>& action
 // A client behind a load balancer reaches another member only on a new connection. It is asked
 // before LeaderGuard ends its streams, and again because it may come back here. The interval grows,
 // because no member is better when the quorum is lost.
-void Server::ShedClientsWithoutLeader() {
+void Server::RedirectClientsWithoutLeader() {
   if (node_->role().leader != raft::kNoNode) {
-    if (shedding_timer_ != 0) loop_->CancelTimer(std::exchange(shedding_timer_, 0));
+    if (redirect_timer_ != 0) loop_->CancelTimer(std::exchange(redirect_timer_, 0));
     return;
   }
-  if (shedding_timer_ != 0) return;
+  if (redirect_timer_ != 0) return;
   const Duration interval = std::max(2 * node_->options().core.election_timeout,
                                      member_->context().leader_guard->leaderless_for() / 10);
-  shedding_timer_ = loop_->RunAt(loop_->Now() + interval, [this] {
-    shedding_timer_ = 0;
+  redirect_timer_ = loop_->RunAt(loop_->Now() + interval, [this] {
+    redirect_timer_ = 0;
     ForEachClientServer(&Http2Server::AskToReconnect);
-    ShedClientsWithoutLeader();
+    RedirectClientsWithoutLeader();
   });
 }
 
-void Server::OnStallChanged() {
-  const bool stalled = node_->stalled();
-  Log(stalled ? LogLevel::kError : LogLevel::kInfo,
-      stalled
-          ? "this member has fallen behind, because its disk is full: it serves no clients until "
-            "space is freed"
-          : "this member serves clients again");
-  ForEachClientServer([stalled](Http2Server& server) { server.RejectGrpc(stalled); });
+void Server::OnSheddingChanged() {
+  const bool sheds = node_->sheds_clients();
+  if (sheds) {
+    Log(LogLevel::kError,
+        "this member has fallen behind, because its disk is full: it serves no clients until space "
+        "is freed");
+  } else if (!node_->stalled()) {
+    Log(LogLevel::kInfo, "this member has caught up, and serves clients again");
+  }
+  ForEachClientServer([sheds](Http2Server& server) { server.RejectGrpc(sheds); });
 }
 
 bool Server::IsCatchingUp() const {

@@ -92,8 +92,8 @@ class Server : private NodeObserver {
   // `who_says` is for the log.
   void EndRemoved(std::string_view who_says);
   void OnSpaceNews(SpaceNews news) override;
-  void OnStallChanged() override;
-  void ShedClientsWithoutLeader();
+  void OnSheddingChanged() override;
+  void RedirectClientsWithoutLeader();
   void ForEachClientServer(const std::function<void(Http2Server&)>& action);
   void OnIntegrityNews(IntegrityNews news, raft::NodeId member) override;
   void OnSnapshotNews(std::string_view line) override;
@@ -139,7 +139,7 @@ class Server : private NodeObserver {
   std::unique_ptr<Http2Server> metrics_only_;
   std::unique_ptr<zookeeper::Port> zookeeper_;  // with --listen-zookeeper-urls
   TimerId removal_timer_ = 0;
-  TimerId shedding_timer_ = 0;
+  TimerId redirect_timer_ = 0;
   std::atomic<bool> may_serve_ = false;
   bool published_ = false;
   bool removed_ = false;

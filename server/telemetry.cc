@@ -12,7 +12,6 @@
 #include "server/logging/log_session.h"
 #include "server/membership/leader/autopilot.h"
 #include "server/metrics/process_metrics.h"
-#include "server/stages/disk_quorum.h"
 
 namespace conclave::server {
 
@@ -59,7 +58,7 @@ void ReadWriteFailures(Node& node, ServerReading& reading) {
   reading.corrupt_alarm = node.store().IsCorrupt();
   reading.disk_free_bytes = node.space().free_bytes();
   reading.disk_short = node.space().low();
-  reading.disk_stalled = node.disks().ReportedLevel(node.id()) == DiskLevel::kStalled;
+  reading.disk_stalled = node.stalled();
   reading.large_leases = LeaseLimit::LargeLeases(node).size();
 }
 

@@ -42,12 +42,7 @@ bool FlowControl::ShouldTransferLeadership(Instant now) {
 }
 
 void FlowControl::WithholdPriority(std::vector<raft::Message>& messages) const {
-  if (backlog_->bytes() < 2 * options_.window_bytes) return;
-  for (raft::Message& message : messages) {
-    if (auto* response = std::get_if<raft::HeartbeatResponse>(&message.body)) {
-      response->priority = 0;
-    }
-  }
+  if (backlog_->bytes() >= 2 * options_.window_bytes) raft::WithholdPriority(messages);
 }
 
 size_t FlowControl::Room() const {

@@ -37,4 +37,11 @@ class Transport {
   virtual void Refuse(NodeId peer, std::string_view why) = 0;
 };
 
+// Removes the sender's leader priority from `messages`, so that no leader hands over to it.
+inline void WithholdPriority(std::vector<Message>& messages) {
+  for (Message& message : messages) {
+    if (auto* response = std::get_if<HeartbeatResponse>(&message.body)) response->priority = 0;
+  }
+}
+
 }  // namespace conclave::raft

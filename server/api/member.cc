@@ -112,8 +112,8 @@ Member::Member(MemberOptions options, std::unique_ptr<Node> node, PeerCalls* pee
 
 Member::~Member() = default;
 
-void Member::OnStallChanged() {
-  if (node_->stalled()) zookeeper_->CloseAll();
+void Member::OnSheddingChanged() {
+  if (node_->sheds_clients()) zookeeper_->CloseAll();
 }
 
 }  // namespace conclave::server

@@ -67,7 +67,7 @@ class Member : private NodeObserver {
  private:
   Member(MemberOptions options, std::unique_ptr<Node> node, PeerCalls* peers);
   void OnRoleChange(const raft::RoleChange& change) override { leader_guard_.OnRoleChange(change); }
-  void OnStallChanged() override;
+  void OnSheddingChanged() override;
 
   const ApiOptions options_;
   const std::unique_ptr<Node> node_;

@@ -62,7 +62,10 @@ Check CheckDisks(const ClusterFacts& facts) {
           check, member.is_replica ? health::kFault : health::kDanger, member.name,
           fmt::format("The disk of {} is full, so it stores no writes and serves no clients.",
                       member.name),
-          "Free space on the disk, or enlarge it. The member then catches up by itself.");
+          "Free space or inodes on the disk, or enlarge it. A snapshot needs space for a second "
+          "store. "
+          "The member then catches up by itself. If its own "
+          "data fills the disk, see \"Full disk\" in troubleshooting.md.");
     } else if (member.vitals->low_disk_space()) {
       AddFinding(
           check, member.is_replica ? health::kFault : health::kDanger, member.name,

@@ -19,7 +19,7 @@ class ProtocolHandler {
   virtual bool OnInputEnd() { return false; }
   // The server stops: finish what is open, take nothing new, then close the connection.
   virtual void Drain() = 0;
-  // Asks the client to send later requests on a new connection. No request fails because of it.
+  // Asks the client to send later requests on a new connection.
   virtual void AskToReconnect() {}
 };
 

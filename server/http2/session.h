@@ -40,7 +40,7 @@ class Session : public ProtocolHandler, private TurnEndListener {
   // GOAWAY in two steps (RFC 9113 section 6.8): a notice, so that calls already on their way are
   // still served, then the real one. Closes the connection when the last call is over.
   void Drain() override;
-  void AskToReconnect() override { Drain(); }
+  void AskToReconnect() override;
 
   // What follows is for the calls.
   const ServerContext& context() const { return *context_; }
@@ -204,7 +204,8 @@ class Session : public ProtocolHandler, private TurnEndListener {
   uint32_t unread_controls_ = 0;  // sent while the client was not reading
   bool stuck_ = false;            // the client does not read its socket
   bool draining_ = false;
-  bool goaway_sent_ = false;  // the real one
+  bool renews_leases_ = false;  // it has carried a keepalive stream
+  bool goaway_sent_ = false;    // the real one
   bool goaway_seen_ = false;
   TimerId goaway_timer_ = 0;
   bool ended_ = false;  // the connection is being closed; nothing is sent or heard any more

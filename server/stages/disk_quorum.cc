@@ -93,16 +93,18 @@ void DiskQuorum::Send(Task confirmed) {
 
 void DiskQuorum::SetMajority(std::optional<DiskLevel> level) {
   majority_ = level;
-  const bool stalled = level_ == DiskLevel::kStalled && IsDispensable();
-  if (stalled) SIM_REACHED("stages.space.stalled");
-  if (stalled != std::exchange(stalled_, stalled)) parts_.stall_changed();
+  const bool sheds = level_ == DiskLevel::kStalled && IsDispensable();
+  if (sheds) SIM_REACHED("stages.space.stalled");
+  if (sheds != std::exchange(sheds_clients_, sheds)) parts_.shedding_changed();
 }
 
 bool DiskQuorum::IsNeeded() const {
   if (!parts_.replica->core().configuration().IsVoter(parts_.member)) {
     return SEEDED_BUG(kReplicaRaisesNoSpace);
   }
-  return majority_ && (*majority_ <= level_ || SEEDED_BUG(kMinorityRaisesNoSpace));
+  // An alarm of a stalled member would be committed only when a majority works again.
+  return majority_ && level_ != DiskLevel::kStalled &&
+         (*majority_ <= level_ || SEEDED_BUG(kMinorityRaisesNoSpace));
 }
 
 bool DiskQuorum::ContinuesWithout(raft::NodeId member) const {

@@ -35,7 +35,7 @@ class DiskQuorum {
     Replica* replica;
     const raft::RoleChange* role;
     absl::AnyInvocable<bool(raft::NodeId)> may_lead;
-    Task stall_changed;
+    Task shedding_changed;
   };
 
   explicit DiskQuorum(Parts parts);
@@ -49,14 +49,14 @@ class DiskQuorum {
 
   // Returns true if the disk is short, or too small for a snapshot that this member needs.
   bool IsShort() const { return level_ <= DiskLevel::kShort; }
-  // Returns true if this member votes, and no majority is at a better level.
+  // Returns true if this member votes and is not stalled, and no majority is at a better level.
   bool IsNeeded() const;
   // Returns true if a majority is at a better level. Without a leader, both return false.
   bool IsDispensable() const { return majority_ && *majority_ > level_; }
   // Returns true if this member is stalled and dispensable, so clients must use the others.
-  bool stalled() const { return stalled_; }
-  // Returns the level of this member, or the one that another member has recently reported to it.
-  DiskLevel ReportedLevel(raft::NodeId member) const;
+  bool sheds_clients() const { return sheds_clients_; }
+  // Returns true if `member` is stalled. Only the leader knows that of the others.
+  bool IsStalled(raft::NodeId member) const { return ReportedLevel(member) == DiskLevel::kStalled; }
   // Returns true on a leader that has a majority with space, if `member` is down or stalled.
   bool ContinuesWithout(raft::NodeId member) const;
 
@@ -66,6 +66,7 @@ class DiskQuorum {
     Instant at;
   };
 
+  DiskLevel ReportedLevel(raft::NodeId member) const;
   void Probe();
   void Send(Task confirmed);
   void SetMajority(std::optional<DiskLevel> level);
@@ -79,7 +80,7 @@ class DiskQuorum {
   Parts parts_;
   DiskLevel level_ = DiskLevel::kAmple;
   std::optional<DiskLevel> majority_;
-  bool stalled_ = false;
+  bool sheds_clients_ = false;
   bool sending_ = false;
   bool probing_ = false;
   std::optional<Instant> behind_since_;  // the start of the oldest probe that has not succeeded

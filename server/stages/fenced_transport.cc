@@ -35,13 +35,7 @@ void FencedTransport::Send(std::vector<raft::Message> messages) {
       return campaign && !SEEDED_BUG(kFencedCampaigns);
     });
   }
-  if (withholds_priority_ || fenced_()) {
-    for (raft::Message& message : messages) {
-      if (auto* response = std::get_if<raft::HeartbeatResponse>(&message.body)) {
-        response->priority = 0;
-      }
-    }
-  }
+  if (withholds_priority_ || fenced_()) raft::WithholdPriority(messages);
   if (!messages.empty()) transport_->Send(std::move(messages));
 }
 

@@ -101,8 +101,29 @@ void LeaseStage::Scan() {
   const size_t room = options_.revokes_under_way_max - revokes_under_way_;
   const auto expired =
       lessor_->TakeExpired(lane_->Now(), std::min(room, options_.revokes_per_scan_max));
-  for (int64_t id : expired) Revoke(id);
+  for (int64_t id : expired) {
+    AdmitRevoke(id) ? Revoke(id) : lessor_->RetryAt(id, lane_->Now() + options_.revoke_retry);
+  }
   Schedule();
+}
+
+// Every write waits for all revokes before it in the log.
+bool LeaseStage::AdmitRevoke(int64_t id) {
+  constexpr int64_t kUncountedKeys = 100;
+  constexpr int64_t kKeysUnderWayMax = 20'000;
+  const auto keys_of = [this](int64_t lease) {
+    const kv::LeaseSize size = lessor_->SizeOf(lease);
+    return size.keys + size.key_bytes / 256;
+  };
+  int64_t keys = keys_of(id);
+  if (keys <= kUncountedKeys) return true;
+  std::erase_if(large_revokes_, [&](int64_t other) {
+    return other == id || !lessor_->Expiring(other, lane_->Now());
+  });
+  for (const int64_t other : large_revokes_) keys += keys_of(other);
+  if (!large_revokes_.empty() && keys > kKeysUnderWayMax) return false;
+  large_revokes_.push_back(id);
+  return true;
 }
 
 void LeaseStage::Revoke(int64_t id) {

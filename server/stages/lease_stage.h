@@ -9,6 +9,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <vector>
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
@@ -64,6 +65,8 @@ class LeaseStage {
  private:
   void MeasureTenure(const raft::RoleChange& change);
   void Scan();
+  // Returns false if the revoke must wait for those of other leases with many keys.
+  bool AdmitRevoke(int64_t id);
   void Revoke(int64_t id);
   void OnRevokeAnswered(int64_t id, const absl::Status& status);
   void Schedule();
@@ -88,6 +91,7 @@ class LeaseStage {
   TimerId timer_ = 0;
   Instant timer_at_ = kNever;
   size_t revokes_under_way_ = 0;
+  std::vector<int64_t> large_revokes_;  // the leases that AdmitRevoke has counted
   TimerId checkpoint_timer_ = 0;
   Instant checkpoint_timer_at_ = kNever;
   Instant checkpoints_from_{};  // not before

@@ -375,5 +375,19 @@ TEST_F(LeaseStageTest, AnIdThatALeaseHasIsNotDrawn) {
   EXPECT_EQ(stage_.DrawId(), 4);
 }
 
+TEST_F(LeaseStageTest, LargeLeasesAreRevokedOneAtATimeAndDelayNoSmallOne) {
+  FollowForLong(1);
+  Lead(2);
+  for (int64_t id = 1; id <= 4; ++id) Grant(id, 2);
+  lessor_.AddSizes({{1, {.keys = 50'000}}, {2, {.keys = 50'000}}, {3, {.keys = 50'000}}});
+  stage_.OnApplied(Term(2));
+  for (const size_t left : {2, 1, 0}) {
+    lane_.Advance(Seconds(4));
+    CommitProposals(2);
+    EXPECT_FALSE(lessor_.Exists(4));
+    EXPECT_EQ(lessor_.size(), left);
+  }
+}
+
 }  // namespace
 }  // namespace conclave::server

@@ -165,7 +165,7 @@ void Node::CreateSpaceStages() {
       .replica = &replica_,
       .role = &role_,
       .may_lead = [this](raft::NodeId peer) { return !store().IsDivergenceAlarmOn(peer.value()); },
-      .stall_changed = [this] { observers_.Notify(&NodeObserver::OnStallChanged); }});
+      .shedding_changed = [this] { observers_.Notify(&NodeObserver::OnSheddingChanged); }});
   pressure_ = std::make_unique<PressureCompactor>(PressureCompactor::Parts{
       .mode = options_.auto_compaction.under_pressure,
       .executor = lane_,
@@ -178,7 +178,9 @@ void Node::CreateSpaceStages() {
       }});
 }
 
-bool Node::stalled() const { return disks_->stalled(); }
+bool Node::stalled() const { return disks_->IsStalled(id()); }
+
+bool Node::sheds_clients() const { return disks_->sheds_clients(); }
 
 Node::~Node() {
   storage_->wal->SetSpaceObserver(nullptr);

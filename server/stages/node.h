@@ -100,8 +100,10 @@ class Node : private ReplicaOwner {
   // Clients may be served: it has caught up with what was committed when it started, or what it
   // lacks is judged otherwise (catch_up.h).
   bool may_serve() const { return catch_up_.is_over(); }
-  // Returns true if a full disk keeps this member behind a majority that works (disk_quorum.h).
+  // Returns true if a full disk keeps this member behind the leader (disk_quorum.h).
   bool stalled() const;
+  // Returns true if it is stalled while a majority works, so that clients must go there.
+  bool sheds_clients() const;
   // Runs `fenced` once when the member is fenced, unless what it was given with has gone.
   void WhenFenced(std::weak_ptr<void> with, absl::AnyInvocable<void()> fenced) {
     fence_waiters_.Add(std::move(with), std::move(fenced));

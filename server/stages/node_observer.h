@@ -25,8 +25,8 @@ class NodeObserver {
   virtual void OnRemoved() {}
   // Reports that this member has run low on disk space or quota, or has recovered.
   virtual void OnSpaceNews(SpaceNews /*event*/) {}
-  // Reports that Node::stalled has changed.
-  virtual void OnStallChanged() {}
+  // Reports that Node::sheds_clients has changed.
+  virtual void OnSheddingChanged() {}
   // Reports that the state of `member` has diverged, or is healthy again.
   virtual void OnIntegrityNews(IntegrityNews /*event*/, raft::NodeId /*member*/) {}
   // Reports the progress of a snapshot transfer as a line for the log.

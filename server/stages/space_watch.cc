@@ -117,7 +117,7 @@ void SpaceWatch::Judge() {
     observer_(low ? SpaceNews::kDiskShort : SpaceNews::kDiskHasRoom);
   }
   if (low && !quorum_->IsDispensable()) last_low_ = lane_->Now();
-  if (quorum_->stalled()) return;  // its list of alarms is out of date
+  if (quorum_->IsStalled(member_)) return;  // its list of alarms is out of date
   LiftOwnAlarm();
   LiftAlarmsOfOthers();
 }

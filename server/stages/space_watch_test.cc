@@ -96,7 +96,10 @@ TEST_F(SpaceWatchTest, TheAlarmLastsWhileAMajorityIsShort) {
 }
 
 TEST_F(SpaceWatchTest, UnderALeaderOfAnEarlierReleaseOneShortVoterRaisesTheAlarm) {
-  cluster_.member(cluster_.leader()).peers->SetHandler(PeerMethod::kDiskReport, nullptr);
+  cluster_.member(cluster_.leader())
+      .peers->SetHandler(PeerMethod::kDiskReport, [](std::string_view, PeerCalls::Answer answer) {
+        answer(absl::UnimplementedError(""));
+      });
   cluster_.disk(follower_).SetFreeBytes(0);
   cluster_.Run(Seconds(2));
   EXPECT_EQ(AlarmsAt(follower_), AlarmOf(follower_));

@@ -58,7 +58,7 @@ absl::Status Service::CheckServing() const {
   if (!context_.options.listening) return no("--listen-zookeeper-urls is not set");
   if (node.fenced()) return no("this member is quarantined");
   if (node.role().leader == raft::kNoNode) return no("this member has no leader");
-  if (node.stalled()) return no("this member's disk is full");
+  if (node.sheds_clients()) return no("this member's disk is full");
   if (!node.may_serve()) return no("this member is catching up");
   if (node.members().IsForming()) return no("the cluster is still forming");
   if (node.members().IsLearner() && !node.members().IsReplica()) {

@@ -68,6 +68,10 @@ ErrorText ExplainFailedHandshake(bool tls, std::string_view reason, const Server
   if (!server.waiting_reason.empty()) {
     return {"the node is waiting to join a cluster: " + server.waiting_reason, kWaitingNodeAdvice};
   }
+  if (server.has_full_disk) {
+    return {"the member serves no clients, because its disk is full",
+            "Use another member, and free space on this one's disk."};
+  }
   if (!tls && server.protocol == ServerFacts::Protocol::kTls) {
     return {"the server expects TLS, but the connection is plaintext",
             "Use an https:// endpoint, and pass the CA's certificate with --cacert."};

@@ -125,6 +125,8 @@ ServerFacts ProbeNow(const std::string& endpoint, const TlsOptions& tls) {
   ServerFacts facts = ProbeProtocol(endpoint);
   if (facts.protocol == (endpoint.starts_with("https://") ? kTls : kPlaintext)) {
     facts.waiting_reason = FetchWaitingReason(endpoint, tls);
+    const std::string page = FetchPage(endpoint, tls, "/readyz/serializable_read");
+    facts.has_full_disk = page.find("disk is full") != std::string::npos;
   }
   return facts;
 }

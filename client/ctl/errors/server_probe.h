@@ -15,6 +15,7 @@ struct ServerFacts {
 
   Protocol protocol = Protocol::kUnknown;
   std::string waiting_reason = "";  // set if the node is waiting to join a cluster
+  bool has_full_disk = false;       // and therefore closes gRPC connections
   // The rest describes the certificate of a TLS server.
   std::string issuer = "";
   std::string names = "";                // separated by commas

@@ -50,6 +50,11 @@ std::vector<RosterRow> RosterRows(const wire::RosterResponse& roster,
                     .up = each.has_status(),
                     .leader = each.status().leader() == member.id(),
                     .reason = each.error()});
+    for (const std::string& error : each.status().errors()) {
+      if (error.find("disk is full") == std::string::npos) continue;
+      rows.back().up = false;
+      rows.back().reason = "its disk is full";
+    }
   }
   for (const wire::WaitingNode& node : roster.waiting()) {
     // The roster lists a node for a moment after its admission. A node at the URL of a member that

@@ -17,12 +17,12 @@ class ContainmentTest(unittest.TestCase):
     def connect(self, node):
         return self.enterContext(rpc.Connection(node.client_address))
 
-    def open_stream(self, node, method, **fields):
+    def open_stream(self, connection, method, **fields):
         """Returns the responses of a stream that stays open, after the first one."""
         requests = queue.Queue()
         self.addCleanup(requests.put, None)
         requests.put(rpc.request_of(method, **fields))
-        responses = self.connect(node).stream(method, iter(requests.get, None), 3 * HANG_LIMIT_S)
+        responses = connection.stream(method, iter(requests.get, None), 3 * HANG_LIMIT_S)
         next(responses)
         return responses
 
@@ -31,25 +31,38 @@ class ContainmentTest(unittest.TestCase):
             next(responses)
         self.assertEqual(ended.exception.code(), grpc.StatusCode.UNAVAILABLE)
 
+    def use_up_wal(self, leader):
+        writer = self.connect(leader)
+        for _ in range(60):
+            writer.call_until_served("KV.Put", key=b"k", value=bytes(1 << 20))
+
+    def test_a_spare_replaces_a_stalled_voter(self):
+        nodes = self.enterContext(Nodes(4, flags=["--replace-after=3s"], links=True))
+        first, second, full = nodes.form()
+        nodes.faults.full_disk(full)
+        self.use_up_wal(first)
+        nodes.start([nodes[3]])
+        nodes.wait_voters([first, second, nodes[3]])
+
     def test_a_full_leader_hands_over_stalls_and_returns(self):
         nodes = self.enterContext(Nodes(3, links=True))
         nodes.form()
         full = nodes.leader()
-        watch = self.open_stream(full, "Watch.Watch", create_request={"key": b"idle"})
+        watch = self.open_stream(self.connect(full), "Watch.Watch", create_request={"key": b"idle"})
         nodes.faults.full_disk(full)
         full.wait(lambda: nodes.leader() is not full, "another leader")
         full.wait_ready()
         self.assertEqual(full.metric("conclave_disk_short"), 1)
 
         leader = nodes.leader()
-        writer = self.connect(leader)
-        for _ in range(60):
-            writer.call_until_served("KV.Put", key=b"k", value=bytes(1 << 20))
+        self.use_up_wal(leader)
         full.wait_waiting("[-]disk_space failed")
         self.assert_ends(watch)
         self.assertEqual((full.metric("conclave_disk_stalled"), leader.metric("conclave_alarm_nospace")), (1, 0))
         self.assertIn("serves no clients", nodes.ctl("doctor", via=[leader], status=8))
         self.assertIn("unhealthy", leader.request("/v3/cluster/member/remove", {"ID": str(leader.ids()[1])})[1])
+        self.assertIn("its disk is full", nodes.ctl("--dial-timeout=2s", "--command-timeout=2s", "get", "k", via=[full], status=1))
+        self.assertIn("down: its disk is full", nodes.ctl("cluster", "status", via=[leader]))
         nodes.ctl("put", "k", "last", via=[full, leader])
 
         self.assertTrue(full.is_running())
@@ -61,8 +74,9 @@ class ContainmentTest(unittest.TestCase):
         nodes = self.enterContext(Nodes(3))
         alone, *others = nodes.form()
         client = self.connect(alone)
-        renewals = self.open_stream(alone, "Lease.LeaseKeepAlive", ID=client.call_until_served("Lease.LeaseGrant", TTL=600).ID)
-        watch = self.open_stream(alone, "Watch.Watch", create_request={"key": b"k"})
+        renewals = self.open_stream(client, "Lease.LeaseKeepAlive", ID=client.call_until_served("Lease.LeaseGrant", TTL=600).ID)
+        candidates_watch = self.open_stream(client, "Watch.Watch", create_request={"key": b"k"})
+        watch = self.open_stream(self.connect(alone), "Watch.Watch", create_request={"key": b"k"})
         for node in others:
             node.kill()
         for _ in range(2):  # a client that comes back is asked again
@@ -71,6 +85,7 @@ class ContainmentTest(unittest.TestCase):
                 self.assertIn(http2.GOAWAY, (frame[0] for frame in raw.read_frames(HANG_LIMIT_S)))
             self.assertEqual(client.call_until_served("KV.Range", key=b"k", serializable=True).count, 0)
         self.assert_ends(renewals)
+        self.assert_ends(candidates_watch)
         self.assertEqual(client.call_until_served("Maintenance.Status").leader, 0)
         nodes.start(others)
         nodes.ctl("put", "k", "v")

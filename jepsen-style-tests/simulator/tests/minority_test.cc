@@ -189,7 +189,7 @@ TEST_F(MinorityFixture, AMemberThatCannotAppendStallsWithoutExiting) {
   const int64_t started_ns = first().started_ns();
   Begin("FullCopyOnWriteDisk", 0);
   ASSERT_EQ(UseMajority(1), absl::OkStatus());
-  EXPECT_TRUE(first().node().stalled());
+  EXPECT_TRUE(first().node().sheds_clients());
   Heal();
   EXPECT_FALSE(first().node().stalled());
   EXPECT_EQ(first().started_ns(), started_ns);

@@ -95,6 +95,7 @@ void PeerNetwork::Accept(std::unique_ptr<ByteStream> socket) {
 
 void PeerNetwork::Send(std::vector<raft::Message> messages) {
   DoubtAfterStandstill();
+  if (loop_->Now() < claims_priority_from_) raft::WithholdPriority(messages);
   size_t addressed = 0;
   for (auto& [id, peer] : peers_) addressed += peer.link->Send(messages);
   if (addressed == messages.size()) return;
@@ -507,6 +508,7 @@ void PeerNetwork::WithdrawIfCongested() {
   }
   if (congested < 2 || loop_->Now() < next_withdrawal_) return;
   next_withdrawal_ = loop_->Now() + 60 * options_.election_timeout;
+  claims_priority_from_ = loop_->Now() + 600 * options_.election_timeout;
   options_.log(
       "messages to all members take over an election timeout: disconnecting so that they can elect "
       "another leader; check this member's network");

@@ -168,6 +168,7 @@ class PeerNetwork : public raft::Transport,
   TimerId tick_timer_ = 0;
   Instant ticked_;
   Instant next_withdrawal_;
+  Instant claims_priority_from_;
   PeerNetworkCounters counters_;
   std::set<std::string> refusals_logged_;  // not repeated until refusal_log_again_
   Instant refusal_log_again_;

@@ -40,7 +40,7 @@ bool CheckServed(const ApiContext& context, const CallRef& call, const Policy& p
     call->Finish(ErrForming(*context.node));
     return false;
   }
-  if (!diagnostic && context.node->stalled()) {
+  if (!diagnostic && context.node->sheds_clients()) {
     call->Finish(ErrStalled());
     return false;
   }

@@ -282,14 +282,14 @@ TEST(KeepAliveTest, AClientThatTakesNoAnswersIsNotAskedForMore) {
   EXPECT_EQ(call->sent().size(), 2000u);
 }
 
-TEST(KeepAliveTest, AStreamWithoutALeaderEndsAfterTheRequestTimeout) {
+TEST(KeepAliveTest, AStreamWithoutALeaderEndsAfterThreeElectionTimeouts) {
   TestApi api(3);
   const size_t alone = api.follower();
   api.cluster().Isolate(alone);
   api.Run(Seconds(5));
   const auto call = api.Start(alone, kKeepAlive);
   KeepAlive(*call, 10);
-  api.Run(Milliseconds(6800));
+  api.Run(Milliseconds(2800));
   EXPECT_FALSE(call->status().has_value());
   api.Run(Milliseconds(300));
   EXPECT_EQ(call->status(), kv::ErrNoLeader());

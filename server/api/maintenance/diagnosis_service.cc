@@ -213,7 +213,7 @@ conclavepb::MemberVitals DiagnosisService::OwnVitals() const {
   vitals.set_wall_milliseconds(node_->clock().WallMilliseconds());
   vitals.set_low_disk_space(node_->space().low());
   vitals.set_zone(node_->options().zone);
-  vitals.set_disk_stalled(node_->disks().ReportedLevel(node_->id()) == DiskLevel::kStalled);
+  vitals.set_disk_stalled(node_->stalled());
   for (const LeaseLimit::LargeLease& lease : LeaseLimit::LargeLeases(*node_)) {
     conclavepb::MemberVitals::LargeLease& reported = *vitals.add_large_leases();
     reported.set_id(lease.id);

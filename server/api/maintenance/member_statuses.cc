@@ -81,6 +81,7 @@ etcdserverpb::StatusResponse MemberStatuses::Own() const {
   if (node_->members().IsReplica() && node_->space().low()) {
     response.add_errors("conclave: the disk of this read replica is nearly full");
   }
+  if (node_->stalled()) response.add_errors(std::string(ErrStalled().message()));
   for (const etcdserverpb::AlarmMember& alarm : store.Alarms()) {
     response.add_errors(AlarmText(alarm));
   }

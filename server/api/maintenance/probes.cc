@@ -30,6 +30,7 @@ struct Check {
 void CheckAnswers(const ApiContext&, const CheckDone& done) { done(absl::OkStatus()); }
 
 void CheckSerializableRead(const ApiContext& context, const CheckDone& done) {
+  if (context.node->sheds_clients()) return done(ErrStalled());
   done(context.node->fenced() ? kv::ErrCorrupt() : absl::OkStatus());
 }
 

@@ -12,6 +12,7 @@
 #include "kvstore/proto/auth_change.pb.h"
 #include "server/config/join_flags.h"
 #include "server/config/url.h"
+#include "server/stages/disk_quorum.h"
 
 namespace conclave::server {
 namespace {
@@ -299,6 +300,12 @@ void Autopilot::Tick() {
   if (!busy_ && !node_->fenced() && members_->IsIdle()) TakeNextStep();
 }
 
+bool Autopilot::IsUp(raft::NodeId id) const {
+  const bool stalled =
+      node_->disks().IsStalled(id) && !node_->store().roster().replicas.contains(id.value());
+  return id == node_->id() || (peers_->ConnectedSince(id) && !stalled);
+}
+
 // Counts ticks instead of reading the clock, so that a pause of this process is not taken for an
 // outage of the others.
 void Autopilot::MeasureOutages() {
@@ -306,7 +313,7 @@ void Autopilot::MeasureOutages() {
   if (!node_->leading()) return;
   for (const etcdserverpb::Member& member : node_->store().Members()) {
     const raft::NodeId id(member.id());
-    if (id == node_->id() || peers_->ConnectedSince(id)) continue;
+    if (IsUp(id)) continue;
     const auto found = before.find(member.id());
     unreachable_for_[member.id()] =
         found == before.end() ? Duration::zero() : found->second + kAutopilotTick;
@@ -409,7 +416,7 @@ ClusterView Autopilot::View() const {
     view.members.push_back(
         {.member = std::move(member),
          .votes = node_->core().configuration().IsVoter(id),
-         .connected = id == node_->id() || peers_->ConnectedSince(id).has_value(),
+         .connected = IsUp(id),
          .unreachable_for = outage == unreachable_for_.end() ? Duration::zero() : outage->second,
          .removable = members_->MayRemove(id).ok(),
          .zone = zones_.contains(id.value()) ? zones_.at(id.value()) : ""});

@@ -88,6 +88,8 @@ class Autopilot {
   std::string AdviceOnLostQuorum() const;
 
   void Tick();
+  // Returns false for a member that is unreachable, and for a voter whose full disk stalls it.
+  bool IsUp(raft::NodeId id) const;
   void MeasureOutages();
   void AskForZones();
   void LogAdvice();

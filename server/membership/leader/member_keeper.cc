@@ -469,7 +469,7 @@ std::vector<VoterHealth> MemberKeeper::Voters() const {
     VoterHealth voter{.id = raft::NodeId(member.id()), .started = IsStarted(member)};
     const bool self = voter.id == node_->id();
     std::optional<Instant> since = peers_->ConnectedSince(voter.id);
-    if (node_->disks().ReportedLevel(voter.id) == DiskLevel::kStalled) since.reset();
+    if (node_->disks().IsStalled(voter.id)) since.reset();
     voter.connected = self || since.has_value();
     voter.steady = self || (since && now - *since >= options_.health_interval);
     voters.push_back(voter);
