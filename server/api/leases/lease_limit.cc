@@ -78,7 +78,8 @@ void LeaseLimit::ForgetFinished() {
   for (; !unfinished_.empty(); unfinished_.pop_front()) {
     const Unfinished& oldest = unfinished_.front();
     if (const CallRef call = oldest.call.lock(); call != nullptr && call->open()) return;
-    if ((unfinished_memory_[oldest.lease] -= oldest.memory) == 0) {
+    unfinished_memory_[oldest.lease] -= oldest.memory;
+    if (unfinished_memory_[oldest.lease] == 0) {
       unfinished_memory_.erase(oldest.lease);
     }
   }
