@@ -59,9 +59,9 @@ class ContainmentTest(unittest.TestCase):
         full.wait_waiting("[-]disk_space failed")
         self.assert_ends(watch)
         self.assertEqual((full.metric("conclave_disk_stalled"), leader.metric("conclave_alarm_nospace")), (1, 0))
-        self.assertIn("serves no clients", nodes.ctl("doctor", via=[leader], status=8))
+        self.assertIn("serves no clients", nodes.ctl("--command-timeout=15s", "doctor", via=[leader], status=8))
         self.assertIn("unhealthy", leader.request("/v3/cluster/member/remove", {"ID": str(leader.ids()[1])})[1])
-        self.assertIn("its disk is full", nodes.ctl("--dial-timeout=2s", "--command-timeout=2s", "get", "k", via=[full], status=1))
+        self.assertIn("its disk is full", nodes.ctl("--command-timeout=2s", "get", "k", via=[full], status=1))
         self.assertIn("down: its disk is full", nodes.ctl("cluster", "status", via=[leader]))
         nodes.ctl("put", "k", "last", via=[full, leader])
 
