@@ -55,6 +55,7 @@ class RemedyTest(unittest.TestCase):
         for pause_s in (8, 0):
             while self.put_batch(*sizes, **options):
                 pass
+            self.batches -= 1  # the rejected one
             time.sleep(pause_s)
 
     def delete(self, batches):
@@ -110,7 +111,7 @@ class RemedyTest(unittest.TestCase):
         with self.assertRaises(grpc.RpcError) as rejected:
             self.delete(self.batches)
         step = int(re.search(r"delete at most (\d+)", rejected.exception.details())[1]) // 2000
-        for batches in range(step, self.batches + step - 1, step):
+        for batches in range(step, self.batches + step, step):
             self.call("KV.Compact", revision=self.delete(batches), physical=True)
             self.call("Maintenance.Defragment")
             time.sleep(2)  # the member's last check of its disk saw the temporary copies
