@@ -457,6 +457,14 @@ constexpr Story kStories[] = {
     {kReturnedKeyIgnored, "the scrubber ignores a deleted key that has returned", "scrub"},
     {kMinorityRaisesNoSpace, "one voter's full disk stops the writes of a healthy majority",
      "space: minority alarm"},
+    {kSuccessorIgnored, "voters serve beside the cluster that has replaced theirs",
+     "unit test: jepsen-style-tests/simulator/forming/recovery_test.cc"},
+    {kHistoriesNotCompared, "a member follows another history that has its cluster ID",
+     "unit test: jepsen-style-tests/simulator/forming/recovery_test.cc"},
+    {kOtherHistoryDeleted, "a node deletes its kept copy of another history",
+     "unit test: jepsen-style-tests/simulator/forming/recovery_test.cc"},
+    {kShortLogAccepted, "a member votes although a peer has seen it with a longer log",
+     "unit test: jepsen-style-tests/simulator/forming/recovery_test.cc"},
 };
 
 #define CONCLAVE_NAME(name, number) std::string_view(#name),

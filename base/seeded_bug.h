@@ -276,7 +276,12 @@
   /* Deleted keys that return. */       \
   BUG(kReturnedKeyIgnored, 247)         \
   /* Faults of a minority. */           \
-  BUG(kMinorityRaisesNoSpace, 248)
+  BUG(kMinorityRaisesNoSpace, 248)      \
+  /* Histories of a cluster. */         \
+  BUG(kSuccessorIgnored, 249)           \
+  BUG(kHistoriesNotCompared, 250)       \
+  BUG(kOtherHistoryDeleted, 251)        \
+  BUG(kShortLogAccepted, 252)
 
 namespace conclave {
 

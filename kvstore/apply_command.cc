@@ -330,6 +330,11 @@ ApplyResult MvccStore::ApplyLeaseCheckpoint(std::string_view request) {
 }
 
 ApplyResult MvccStore::ApplyMemberAttributes(std::string_view request) {
+  conclavepb::HistoryCommand command;
+  if (ParseNested(request, kNestedMax, command) && command.has_history()) {
+    members_.SetHistory(command.history(), keys_->drain.batch());
+    entry_begin_ = keys_->drain.batch().encoded().size();  // leaves it out of the rolling hash
+  }
   ApplyResult result;
   result.status = members_.SetAttributes(Parse<Member>(request), keys_->drain.batch());
   return result;

@@ -6,6 +6,7 @@
 
 #include "base/probe.h"
 #include "base/seeded_bug.h"
+#include "kvstore/cluster_history.h"
 #include "kvstore/command.h"
 #include "kvstore/engine/corrupt_entry.h"
 #include "kvstore/errors.h"
@@ -45,6 +46,7 @@ absl::Status Members::Load(const Engine& engine) {
     return CorruptEntry("roster", kRosterKey, "a cluster size and a list of replicas");
   }
   roster_ = {stored.size(), stored.formed(), {stored.replicas().begin(), stored.replicas().end()}};
+  history_ = ReadClusterHistory(engine);
   return absl::OkStatus();
 }
 
@@ -61,6 +63,12 @@ void Members::ChangeRoster(const conclavepb::RosterChange& change, WriteBatch& b
   if (change.size() != 0) roster_.size = change.size();
   roster_.formed |= change.formed();
   StoreRoster(batch);
+}
+
+void Members::SetHistory(const conclavepb::ClusterHistory& history, WriteBatch& batch) {
+  if (history.cluster_id() == history_.cluster_id() && !Replaces(history, history_.id())) return;
+  history_ = history;
+  batch.Put(kClusterHistoryKey, history.SerializeAsString());
 }
 
 void Members::MarkReplica(uint64_t id, WriteBatch& batch) {

@@ -12,6 +12,7 @@
 
 #include "absl/status/status.h"
 #include "kvstore/engine/engine.h"
+#include "kvstore/proto/history.pb.h"
 #include "kvstore/proto/roster.pb.h"
 #include "kvstore/proto/rpc.pb.h"
 #include "kvstore/roster.h"
@@ -50,6 +51,8 @@ class Members {
   // Makes a learner a read replica, until it is removed or promoted.
   void MarkReplica(uint64_t id, WriteBatch& batch);
   const Roster& roster() const { return roster_; }
+  // Records the cluster's history, unless it has one that `history` does not replace.
+  void SetHistory(const conclavepb::ClusterHistory& history, WriteBatch& batch);
 
   bool IsRemoved(uint64_t id) const { return removed_.contains(id); }
   // Null if it is not in the cluster; good until the list changes.
@@ -67,6 +70,7 @@ class Members {
   void StoreRoster(WriteBatch& batch) const;
 
   Roster roster_;
+  conclavepb::ClusterHistory history_;
   std::map<uint64_t, etcdserverpb::Member> by_id_;
   std::set<uint64_t> removed_;
 };

@@ -40,6 +40,7 @@
 #include "server/membership/startup/data_marks.h"
 #include "server/membership/startup/join.h"
 #include "server/membership/startup/own_host.h"
+#include "server/membership/startup/recover_check.h"
 #include "server/membership/startup/socket_join_transport.h"
 #include "server/membership/startup/waiting_node.h"
 #include "server/security.h"
@@ -248,8 +249,13 @@ class MemberRun {
     const auto of_misled = [&](const Identity& made_as) {
       return IdentityOfMisledMember(config_, made_as, &loop_, join);
     };
-    return OpenStorage(file_system_, config_, {.of_new = of_new, .of_misled = of_misled}, &loop_,
-                       seed_);
+    const auto check_recovery = [&](const Storage& storage) {
+      SocketJoinTransport transport(&loop_, security.peers(), config_);
+      return CheckRecovery(config_, *storage.data_dir, storage.member, transport, loop_);
+    };
+    return OpenStorage(file_system_, config_,
+                       {.of_new = of_new, .of_misled = of_misled, .check_recovery = check_recovery},
+                       &loop_, seed_);
   }
 
   absl::Status CheckAndServe(Storage& storage, ServerSecurity& security) {
@@ -276,7 +282,7 @@ class MemberRun {
   absl::Status RejectRolledBack() {
     const std::string problem = fmt::format(
         "this member has lost log entries that it acknowledged to the leader, so {} was rolled "
-        "back to an older copy",
+        "back to an older copy, or wiped",
         config_.data_dir);
     if (config_.join.empty()) {
       return absl::DataLossError(

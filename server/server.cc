@@ -164,11 +164,18 @@ absl::Status Server::StartPeers(uint64_t seed) {
   options.is_removed = [store = storage_->member.store.get()](raft::NodeId id) {
     return store->IsRemoved(id.value());
   };
-  options.removed = [this] { EndRemoved("its peers"); };
+  options.removed = [this] {
+    guard_->Isolate();  // it could still commit writes with other removed members
+    EndRemoved("its peers");
+  };
   options.reason_to_reject = std::bind_front(&MemberLocator::ReasonToReject, locator_);
   options.instance = locator_->instance();
+  options.claim_for = [this](raft::NodeId peer) {
+    return locator_->history().ClaimFor(peer).SerializeAsString();
+  };
   options.check_caller = [this](const Hello& hello, CallerCheck::Done done) {
-    locator_->CheckCaller(hello.from, InstanceOf(hello), UrlsOf(hello), std::move(done));
+    locator_->CheckCaller(hello.from, InstanceOf(hello), UrlsOf(hello), ClaimOf(hello),
+                          std::move(done));
   };
   options.seed = seed;
   options.security = security_->peers();
@@ -201,6 +208,9 @@ absl::Status Server::StartMember(uint64_t seed) {
   options->process_vitals = [this](conclavepb::MemberVitals& vitals) {
     if (telemetry_ != nullptr) telemetry_->AddVitals(vitals);
     AddTlsVitals(security_->expiry(), !config_.certs_dir.empty(), vitals);
+    vitals.set_history_id(locator_->history().history().id());
+    for (const uint64_t id : locator_->history().foreign_peers()) vitals.add_foreign_peers(id);
+    if (copies_) vitals.mutable_kept_copies()->Add(copies_->kept().begin(), copies_->kept().end());
     vitals.set_uses_join(!config_.join.empty());
     vitals.mutable_zookeeper()->set_lacks_auth_method(
         std::ranges::none_of(config_.listen_zookeeper_urls, &Url::IsTls) &&
@@ -222,7 +232,8 @@ absl::Status Server::StartMember(uint64_t seed) {
   guard_->Watch(&node_->core(), [this] { OnRolledBack(); });
   locator_->Attach(node_, peers_.get(),
                    {.urls_changed = [this] { UpdatePeers(); },
-                    .duplicated = [this] { Disqualify(); },
+                    .disqualified = [this] { Disqualify(); },
+                    .rolled_back = [this] { OnRolledBack(); },
                     .orphaned = [this] { EndRemoved("the new cluster at --join"); },
                     .stranded = LogWarning});
   OnMembersChanged();
@@ -434,20 +445,9 @@ void Server::TellReady() {
 void Server::DeleteRemovedCopy() {
   const bool restored =
       node_->members().IsReplica() || node_->core().configuration().IsVoter(node_->id());
-  if (config_.join.empty() || !restored || std::exchange(removed_copy_deleted_, true)) return;
-  lanes_.executors.background->Post([fs = storage_->member.file_system, config = &config_,
-                                     cluster = node_->options().cluster_id] {
-    if (DataDir::RemovedCopyIsOfAnotherCluster(*fs, *config, cluster)) {
-      return Log(LogLevel::kWarn,
-                 "keeping the data of a removed member of another cluster; delete it if you do not "
-                 "need it",
-                 {{"path", config->data_dir + "/removed"}});
-    }
-    const absl::Status status = DataDir::DeleteRemovedCopy(*fs, *config);
-    if (status.ok()) return;
-    Log(LogLevel::kWarn, "cannot delete the data of the removed member",
-        {{"why", MessageOf(status)}});
-  });
+  if (config_.join.empty() || !restored || copies_) return;
+  copies_.emplace(CopyCleaner::Parts{&config_, storage_->member.file_system, loop_,
+                                     lanes_.executors.background, LogWarning});
 }
 
 void Server::UpdatePeers() {

@@ -4,6 +4,7 @@
 
 #include <atomic>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -24,6 +25,7 @@
 #include "server/lanes/io_lanes.h"
 #include "server/limits/limits_file.h"
 #include "server/limits/rate_limits.h"
+#include "server/membership/startup/copy_cleaner.h"
 #include "server/membership/startup/member_locator.h"
 #include "server/membership/startup/rollback_guard.h"
 #include "server/root_reset.h"
@@ -138,12 +140,12 @@ class Server : private NodeObserver {
   std::unique_ptr<Http2Server> http_only_;  // for --listen-client-http-urls
   std::unique_ptr<Http2Server> metrics_only_;
   std::unique_ptr<zookeeper::Port> zookeeper_;  // with --listen-zookeeper-urls
+  std::optional<CopyCleaner> copies_;
   TimerId removal_timer_ = 0;
   TimerId redirect_timer_ = 0;
   std::atomic<bool> may_serve_ = false;
   bool published_ = false;
   bool removed_ = false;
-  bool removed_copy_deleted_ = false;
 };
 
 }  // namespace conclave::server

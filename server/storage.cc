@@ -15,6 +15,7 @@
 #include "kvstore/engine/leveldb_home.h"
 #include "raft/wal/reserve.h"
 #include "server/config/join_flags.h"
+#include "server/membership/startup/history_guard.h"
 #include "server/membership/startup/new_cluster.h"
 #include "server/offline_log.h"
 #include "server/recovered_store.h"
@@ -144,9 +145,17 @@ absl::StatusOr<bool> LeaveOthers(FileSystem& fs, Executor* lane, std::string_vie
   return true;
 }
 
+absl::Status BeginNewHistory(uint64_t cluster_id, bool replaces, uint64_t seed, Storage& storage) {
+  const ClusterHistory old = LoadHistory(*storage.data_dir, storage.member).history();
+  return BeginHistory(
+      *storage.member.file_system, *storage.data_dir,
+      NewHistory(replaces ? old : ClusterHistory(), cluster_id,
+                 Random(seed).Stream("history").Next(), PosixClock().WallMilliseconds()));
+}
+
 // With an unchanged cluster ID, members that run with --join would learn that they were removed,
 // and replace their data with this member's.
-absl::Status ForceNewCluster(FileSystem& fs, Executor* lane, Storage& storage) {
+absl::Status ForceNewCluster(FileSystem& fs, Executor* lane, uint64_t seed, Storage& storage) {
   const Identity& self = storage.data_dir->identity();
   if (self.managed ||
       HistoryOf(storage.member.recovered, *storage.member.store, self.member_id).has_roster) {
@@ -158,15 +167,16 @@ absl::Status ForceNewCluster(FileSystem& fs, Executor* lane, Storage& storage) {
   if (!left.ok()) return left.status();
   storage.notes.emplace_back(
       *left ? "--force-new-cluster: all other members were permanently removed; remove the flag "
-              "before the next start, and never restart the other members with their old data"
+              "before the next start"
             : "--force-new-cluster: this member is already the only member of its cluster; remove "
               "the flag, or the next start will remove any members added in the meantime");
-  return absl::OkStatus();
+  return *left ? BeginNewHistory(self.cluster_id, /*replaces=*/true, seed, storage)
+               : absl::OkStatus();
 }
 
 // The ID changes last, so that the flag still matches after a crash in between.
 absl::Status RecoverCluster(FileSystem& fs, const ServerConfig& config, Executor* lane,
-                            uint64_t seed, Storage& storage) {
+                            bool replaces, uint64_t seed, Storage& storage) {
   absl::Status status = LeaveOthers(fs, lane, "--recover", storage).status();
   if (!status.ok()) return status;
   const absl::StatusOr<kv::RaisedRevision> raised = RaiseRecoveredStore(
@@ -177,6 +187,7 @@ absl::Status RecoverCluster(FileSystem& fs, const ServerConfig& config, Executor
   if (status.ok()) status = OpenStore(fs, StoreOptionsOf(config, seed), storage);
   if (status.ok()) status = storage.member.RecoverLog(storage.data_dir->identity().member_id);
   const uint64_t cluster_id = Random(seed).Stream("recovered cluster").Next() | 1;
+  if (status.ok()) status = BeginNewHistory(cluster_id, replaces, seed, storage);
   if (status.ok()) status = storage.data_dir->ChangeClusterId(cluster_id);
   if (!status.ok()) return status;
   storage.notes.push_back(fmt::format(
@@ -293,9 +304,11 @@ absl::StatusOr<Storage> OpenStorage(FileSystem& fs, const ServerConfig& config,
   WarnIfRestoredWithOtherFlags(config, storage);
   const Identity& self = storage.data_dir->identity();
   if (config.recover == RecoverText(self.cluster_id, self.member_id.value())) {
-    status = RecoverCluster(fs, config, lane, seed, storage);
+    const absl::StatusOr<bool> replaces = identity.check_recovery(storage);
+    if (!replaces.ok()) return replaces.status();
+    status = RecoverCluster(fs, config, lane, *replaces, seed, storage);
   } else if (config.force_new_cluster) {
-    status = ForceNewCluster(fs, lane, storage);
+    status = ForceNewCluster(fs, lane, seed, storage);
   } else {
     status = CheckNotStartedAlone(config, storage);
     if (!config.recover.empty()) {

@@ -3,6 +3,7 @@
 // Destroyed after everything that uses it.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
@@ -32,6 +33,10 @@ struct IdentitySource {
   DataDir::NewIdentity of_new;  // if there is no data
   // If there is data, but it has never heard of a leader.
   absl::FunctionRef<absl::StatusOr<Identity>(const Identity& made_as)> of_misled;
+  // Before --recover changes anything. See CheckRecovery.
+  std::function<absl::StatusOr<bool>(const Storage&)> check_recovery = [](const Storage&) {
+    return true;
+  };
 };
 
 // Errors are one line for the user. `lane` is where the log's completions will run.

@@ -139,6 +139,8 @@ add_variant("restore_fencing_full", "e2e full", "restore_fencing", arguments="")
 add("forming_load", "e2e load", "e2e.forming.under_load", f"{CTL} conclave-chaos-clients")
 for topic in ("first_start", "resize"):
     add(f"forming_{topic}", "e2e", f"e2e.forming.{topic}_test", CTL)
+add("forming_history", "e2e", "e2e.forming.history_test", f"{CTL} conclave-backup conclave-snapshot", arguments="-k Static")
+add_variant("forming_history_full", "e2e full", "forming_history", arguments="")
 add("containment", "e2e load", "e2e.faults.containment_test", f"{CTL} conclave-links libconclave_faults.so", "protoc")
 add("election_guide", "e2e", "e2e.client.election_guide_test", f"{CTL} examples/election_snippets")
 for topic, tools in {"protocol": "", "bindings": "gcc", "guide": "cc"}.items():

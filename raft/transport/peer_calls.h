@@ -31,6 +31,7 @@ enum class PeerMethod : uint8_t {
   kVitals = 10,          // nothing, and conclavepb.MemberVitals
   kValues = 11,          // peerpb.ValuesRequest and Response
   kDiskReport = 12,      // peerpb.DiskReport, in both directions
+  kHistory = 13,         // nothing, and peerpb.HistoryResponse
 };
 
 class PeerCalls {

@@ -1,5 +1,5 @@
 conclave_library(conclave_bootstrap
-  SOURCES data_dir.cc identity.cc last_members.cc srv_discovery.cc srv_records.cc
+  SOURCES data_dir.cc history_file.cc identity.cc kept_copies.cc last_members.cc srv_discovery.cc srv_records.cc
   DEPS conclave_base conclave_config conclave_peer_protos absl::status absl::statusor fmt::fmt
   OWN nlohmann_json::nlohmann_json OpenSSL::Crypto resolv)
 

@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "base/text.h"
 #include "fmt/format.h"
+#include "server/bootstrap/kept_copies.h"
 #include "server/config/validate.h"
 
 namespace conclave::server {
@@ -17,9 +18,6 @@ namespace {
 // Names of marks. Whoever finds one of the first kind goes on as if there were nothing.
 constexpr std::string_view kCreating = "creating";
 constexpr std::string_view kRestoring = "restoring";
-// Below --data-dir and --wal-dir.
-constexpr const char* kRemovedCopy = "/removed";
-constexpr const char* kRemovedWalCopy = "/.removed";
 
 template <typename... Parts>
 absl::Status Refuse(fmt::format_string<Parts...> format, Parts&&... parts) {
@@ -202,7 +200,7 @@ absl::Status DataDir::MoveAside(FileSystem& fs, const ServerConfig& config) {
   DataDir directory(fs, config, kCreating);
   absl::Status status = directory.MakeAndLock();
   if (!status.ok()) return status;
-  status = DeleteRemovedCopy(fs, config);
+  status = RetireLatestCopy(fs, config);
   if (status.ok()) status = fs.Rename(directory.member_, directory.root_ + kRemovedCopy);
   if (status.ok()) status = fs.SyncDirectory(directory.root_);
   return status.ok() ? directory.MoveWalAside() : Under("data-dir", status);
@@ -227,20 +225,6 @@ absl::Status DataDir::MoveWalAside() {
 
 bool DataDir::HasRemovedCopy(FileSystem& fs, const ServerConfig& config) {
   return fs.Exists(config.data_dir + kRemovedCopy);
-}
-
-bool DataDir::RemovedCopyIsOfAnotherCluster(FileSystem& fs, const ServerConfig& config,
-                                            uint64_t cluster_id) {
-  const absl::StatusOr<Identity> identity =
-      DecodeIdentity(ReadFile(fs, config.data_dir + kRemovedCopy + "/identity.json").value_or(""));
-  return identity.ok() && identity->cluster_id != cluster_id;
-}
-
-absl::Status DataDir::DeleteRemovedCopy(FileSystem& fs, const ServerConfig& config) {
-  if (!config.wal_dir.empty()) {
-    if (absl::Status s = fs.RemoveTree(config.wal_dir + kRemovedWalCopy); !s.ok()) return s;
-  }
-  return fs.RemoveTree(config.data_dir + kRemovedCopy);
 }
 
 absl::Status DataDir::ChangeClusterId(uint64_t cluster_id) {

@@ -3,6 +3,7 @@
 //
 //   <data-dir>/member/identity.json  written last: with it, the directory is complete
 //   <data-dir>/member/last_members.json  whom the member knew last (last_members.h)
+//   <data-dir>/member/history        the history that the data belongs to (history_file.h)
 //   <data-dir>/member/creating       there while it is made: what a crash leaves is worthless
 //   <data-dir>/member/restoring      likewise while it is made of a backup: no member starts on it
 //   <data-dir>/member/wal/           the raft log, unless --wal-dir says otherwise
@@ -54,16 +55,11 @@ class DataDir {
   static absl::StatusOr<std::unique_ptr<DataDir>> Reserve(FileSystem& fs,
                                                           const ServerConfig& config);
 
-  // Moves the data of a member that its cluster has removed aside, in place of any earlier copy.
+  // Moves the data of a member that its cluster has removed aside (kept_copies.h).
   // The directory must not be open, and is empty afterwards.
   static absl::Status MoveAside(FileSystem& fs, const ServerConfig& config);
   // Returns true if the directory has such a copy.
   static bool HasRemovedCopy(FileSystem& fs, const ServerConfig& config);
-  // Returns true if the copy is from a cluster other than `cluster_id`, as after a restore.
-  static bool RemovedCopyIsOfAnotherCluster(FileSystem& fs, const ServerConfig& config,
-                                            uint64_t cluster_id);
-  // Deletes the copy, if there is one. Any thread.
-  static absl::Status DeleteRemovedCopy(FileSystem& fs, const ServerConfig& config);
 
   // Whether `config` leads to a member that has been made already.
   static bool HasMember(FileSystem& fs, const ServerConfig& config);
@@ -85,6 +81,7 @@ class DataDir {
   // One line each, to be logged.
   const std::vector<std::string>& warnings() const { return warnings_; }
 
+  const std::string& member() const { return member_; }
   const std::string& wal() const { return wal_; }
   const std::string& db() const { return db_; }
   std::string last_members() const { return member_ + "/last_members.json"; }

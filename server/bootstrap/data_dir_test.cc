@@ -5,6 +5,8 @@
 #include <gtest/gtest.h>
 
 #include "base/memory_file_system.h"
+#include "server/bootstrap/history_file.h"
+#include "server/bootstrap/kept_copies.h"
 #include "server/config/command_line.h"
 
 namespace conclave::server {
@@ -472,14 +474,37 @@ TEST_F(DataDirTest, MovingASeparateWalAsideSyncsTheDestinationBeforeTheSource) {
   EXPECT_THAT(synced, ElementsAre("/w/.removed", "/w"));
 }
 
+TEST_P(MoveAsideTest, CopiesOfOtherHistoriesSurviveEveryCrash) {
+  int copies = 0;
+  for (bool complete = false; !complete; ++copies) {
+    Make(config_);
+    peerpb::HistoryFile file;
+    file.mutable_history()->set_id(copies + 1);
+    ASSERT_TRUE(WriteHistoryFile(fs_, "/d/member", file).ok());
+    ASSERT_TRUE(ReplaceFile(fs_, wal_ + "/2", std::to_string(copies + 1)).ok());
+    ASSERT_TRUE(DeleteRedundantCopy(fs_, config_).ok());
+    complete = CrashAfter(copies, [&] { EXPECT_TRUE(DataDir::MoveAside(fs_, config_).ok()); });
+    if (DataDir::HasMember(fs_, config_)) {
+      ASSERT_TRUE(DataDir::MoveAside(fs_, config_).ok());
+    }
+    ASSERT_EQ(DataDir::Reserve(fs_, config_).status(), absl::OkStatus());
+  }
+  const bool wal_apart = !config_.wal_dir.empty();
+  EXPECT_EQ(std::ssize(ListKeptCopies(fs_, config_)), wal_apart ? 2 * copies : copies);
+  for (int n = 1; n < copies; ++n) {
+    const std::string suffix = "-" + std::to_string(n);
+    const std::string copy = "/d/removed" + suffix;
+    EXPECT_EQ(ReadHistoryFile(fs_, copy).value().history().id(), static_cast<uint64_t>(n));
+    EXPECT_EQ(fs_.Contents(wal_apart ? wal_copy_ + suffix + "/2" : copy + "/wal/2"),
+              std::to_string(n));
+  }
+}
+
 TEST_P(MoveAsideTest, DeletingTheCopyKeepsTheNewMember) {
   Make(config_);
   ASSERT_TRUE(DataDir::MoveAside(fs_, config_).ok());
   Make(config_);
-  const uint64_t cluster = InitialIdentity(config_)->cluster_id;
-  EXPECT_FALSE(DataDir::RemovedCopyIsOfAnotherCluster(fs_, config_, cluster));
-  EXPECT_TRUE(DataDir::RemovedCopyIsOfAnotherCluster(fs_, config_, cluster + 1));
-  ASSERT_TRUE(DataDir::DeleteRemovedCopy(fs_, config_).ok());
+  ASSERT_TRUE(DeleteRedundantCopy(fs_, config_).ok());
   EXPECT_FALSE(DataDir::HasRemovedCopy(fs_, config_));
   EXPECT_FALSE(fs_.Exists(wal_copy_));
   EXPECT_FALSE(MustOpen(config_)->is_new());

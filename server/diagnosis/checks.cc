@@ -155,7 +155,7 @@ conclavepb::DiagnosisResponse Diagnose(const ClusterFacts& facts) {
   response.set_staleness(health::StalenessOf(cluster, facts.own_id));
   health::WriteChecks(health::CheckHealth(cluster), response);
   AttachAlarms(facts, response);
-  health::WriteChecks({CorruptionCheck(facts)}, response);
+  health::WriteChecks({CorruptionCheck(facts), HistoryCheck(facts)}, response);
   health::WriteChecks(ResourceChecks(facts), response);
   health::WriteChecks(ContainmentChecks(facts, response.roster()), response);
   health::WriteChecks(SecurityChecks(facts), response);

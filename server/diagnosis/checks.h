@@ -39,4 +39,7 @@ Check RolloutCheck(const ClusterFacts& facts);
 // Returns the spares that the members have reported, without vitals. Returns none without TLS.
 std::vector<SpareFacts> SparesToAsk(const ClusterFacts& facts);
 
+// Reports members and kept copies that have the data of another history.
+Check HistoryCheck(const ClusterFacts& facts);
+
 }  // namespace conclave::server::diagnosis

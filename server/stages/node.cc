@@ -11,6 +11,7 @@
 #include "base/seeded_bug.h"
 #include "base/text.h"
 #include "kvstore/errors.h"
+#include "raft/transport/network_wait.h"
 #include "server/stages/advice.h"
 #include "server/stages/etcd_errors.h"
 #include "server/stages/pressure_compactor.h"
@@ -41,11 +42,14 @@ LeaseStageOptions LeaseOptions(const NodeOptions& options) {
 }
 
 IntegrityOptions IntegrityOptionsOf(const NodeOptions& options, bool state_lost) {
-  return {.member = options.core.id,
-          .state_lost = state_lost && !SEEDED_BUG(kLostStateServed),
-          .look_every = options.core.heartbeat_interval,
-          .round_max = 3 * options.core.heartbeat_interval,
-          .hand_over_every = options.core.election_timeout};
+  return {
+      .member = options.core.id,
+      .state_lost = state_lost && !SEEDED_BUG(kLostStateServed),
+      .look_every = options.core.heartbeat_interval,
+      .round_max = 3 * options.core.heartbeat_interval,
+      .dispute_max = NetworkWait(IntegrityOptions().dispute_max, options.core.election_timeout),
+      .call_timeout = NetworkWait(IntegrityOptions().call_timeout, options.core.election_timeout),
+      .hand_over_every = options.core.election_timeout};
 }
 
 CatchUpOptions CatchUpOptionsOf(const NodeOptions& options, const kv::Store& store,

@@ -243,6 +243,7 @@ class IdentityTest(unittest.TestCase):
             diagnosis = nodes.ctl("doctor", via=[replica, *voters], status=8)
             self.assertIn("2 different clusters", diagnosis)
             self.assertNotIn("--recover", diagnosis)
+            voters[0].wait(lambda: blocked_at(voters[0]) == ["n3"], "the replica in the new cluster's roster")
 
     def test_a_replica_follows_a_recovery_although_its_join_lists_a_replaced_machine(self):
         with Nodes(5) as nodes:
@@ -263,10 +264,6 @@ class IdentityTest(unittest.TestCase):
             lost.wipe()
             successor.wipe()
             nodes.start([survivor, lost])
-            replica.wait(lambda: "may still serve the old cluster" in replica.log(), "the reason in its log")
-            time.sleep(4)  # another round of the replica's questions
-            self.assertNotIn("the new cluster at --join", replica.log(), "a silent voter may still be serving the old cluster")
-            nodes.start(voters)
             replica.wait(lambda: int(replica.roster().get("header", {}).get("cluster_id", 0)) == survivor.ids()[0], "the new cluster")
             replica.wait_ready()
             self.assertEqual(nodes.ctl("get", "k", via=[replica]), "k\nkept\n")

@@ -111,7 +111,7 @@ std::string FindUnaskedRemoval(const History& history) {
   return "";
 }
 
-// This world has no restores, so every cluster was created empty.
+// Without restores, every cluster was created empty.
 std::string FindDisplacedReplica(const History& history) {
   std::map<size_t, History::Start> last_by_disk;
   for (const History::Start& start : history.starts) {
@@ -132,6 +132,27 @@ std::string FindAnonymousWrite(const History& history) {
   const auto write = std::ranges::find_if(history.writes, &History::Write::anonymous);
   if (!history.auth || write == history.writes.end()) return "";
   return fmt::format("unauthenticated: the put of key {} was acknowledged", write->key);
+}
+
+std::string FindSupersededWrite(const History& history) {
+  for (const History::Recovery& recovery : history.recoveries) {
+    for (const History::Write& write : history.writes) {
+      if (write.acknowledged < recovery.visible || !recovery.replaced.contains(write.member))
+        continue;
+      return fmt::format("superseded write: member {:x} acknowledged key {}", write.member,
+                         write.key);
+    }
+  }
+  return "";
+}
+
+std::string FindErasedHistory(const History& history) {
+  for (const History::Node& node : history.nodes) {
+    const History::Disk& disk = history.disks[node.disk];
+    if (std::ranges::includes(node.histories, disk.histories)) continue;
+    return fmt::format("erased history: machine {} no longer has all that it had", disk.machine);
+  }
+  return "";
 }
 
 bool QuorumSurvives(const History& history, const std::set<uint64_t>& voters) {
@@ -205,6 +226,13 @@ bool IsHealed(const History& history) {
                         : last->ids.contains(node.member) && last->ids.size() >= node.size;
   };
   return std::ranges::all_of(last->ids, served) && std::ranges::all_of(history.nodes, settled);
+}
+
+std::vector<std::string> CheckRecoveries(const History& history) {
+  std::vector anomalies = {FindSupersededWrite(history), FindErasedHistory(history)};
+  std::erase(anomalies, "");
+  for (const std::string& failure : history.failures) anomalies.push_back("failure: " + failure);
+  return anomalies;
 }
 
 std::vector<std::string> Check(const History& history) {

@@ -25,6 +25,13 @@ namespace conclave::sim::forming {
 // Returns a line "NAME: explanation" for each rule that the history breaks.
 std::vector<std::string> Check(const History& history);
 
+// Like Check, for a run in which the operator or the faults replace the cluster. Besides `failure`,
+// the anomalies are:
+//
+//   superseded write    a voter acknowledged a write although it could reach its successor
+//   erased history      a disk lost the data of a history, although it was not wiped
+std::vector<std::string> CheckRecoveries(const History& history);
+
 // Returns true if no node has data, or if a quorum of the only cluster still has its disks. Only a
 // wipe loses a disk, so a node that discards its own data does not excuse the cluster.
 bool MustHeal(const History& history);

@@ -44,7 +44,8 @@ TEST(FormingTest, EmptyNodesCreateNoClusterWhileTheNodesWithDataAreDown) {
   ExpectMutantFound(SeededBug::kSilenceCountsAsEmpty, {.spares = 2}, faults, "two clusters");
 }
 
-// Machine 2 misses writes. Under its old ID, the empty machine 1 would elect it.
+// Machine 2 misses writes. Under its old ID, only HistoryGuard would keep the empty machine 1 from
+// electing it, and recovery_test.cc shows the lost write without that.
 TEST(FormingTest, ANodeThatLostItsDiskDoesNotVoteForAStaleMember) {
   const auto faults = [](FormingWorld& world) {
     Form(world);
@@ -55,7 +56,6 @@ TEST(FormingTest, ANodeThatLostItsDiskDoesNotVoteForAStaleMember) {
     world.HealLinks();
     world.RunFor(Seconds(20));
   };
-  ExpectMutantFound(SeededBug::kMemberIdReused, {}, faults, "lost write");
   ExpectMutantFound(SeededBug::kMemberIdReused, {}, faults, "reused ID");
 }
 

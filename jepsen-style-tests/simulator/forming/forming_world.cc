@@ -35,6 +35,12 @@ server::ServerConfig ConfigOf(const FormingOptions& options, size_t machine) {
       fmt::format("--replace-after={}ms", ToMilliseconds(kReplaceAfter)),
       "--data-dir=/data",
       "--join-insecure"};
+  if (options.is_static) {
+    for (size_t i = 0; i < join.size(); ++i) join[i] = fmt::format("n{}={}", i, join[i]);
+    flags = {fmt::format("--initial-cluster={}", fmt::join(join, ",")),
+             fmt::format("--name=n{}", machine),
+             "--initial-advertise-peer-urls=" + PeerUrlOf(machine), "--data-dir=/data"};
+  }
   if (options.one_name) flags.emplace_back("--bootstrap-member=n0");
   if (options.wal_dir) flags.emplace_back("--wal-dir=/wal");
   if (machine >= join.size() && machine < join.size() + options.replicas)
@@ -219,8 +225,8 @@ void FormingWorld::Put(size_t machine, bool anonymous) {
   if (anonymous) request.caller.certificate.clear();
   CallMember(machine, request, [this, key = last_key_, anonymous](std::string_view bytes) {
     const auto response = ParseResponse<etcdserverpb::PutResponse>(bytes);
-    history_.writes.push_back(
-        {Now(), response.header().cluster_id(), key, anonymous, response.header().revision()});
+    history_.writes.push_back({Now(), response.header().cluster_id(), key, anonymous,
+                               response.header().revision(), response.header().member_id()});
     trace_.Mix(key);
   });
 }

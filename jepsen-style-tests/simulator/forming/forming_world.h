@@ -34,6 +34,7 @@ struct FormingOptions {
   bool auth = false;       // as with --certs-dir
   bool wal_dir = false;    // with --wal-dir
   bool short_log = false;  // new members need a snapshot
+  bool is_static = false;  // with --initial-cluster instead of --join
   std::function<void(std::string_view line)> print = {};  // gets each line of the trace
 };
 

@@ -19,7 +19,8 @@ struct History {
     bool replica = false;
     std::set<uint64_t> clusters = {};  // of which it has received committed entries
     Instant wiped = kNever;
-    bool rolled_back = false;  // it is an older copy of the machine's previous disk
+    bool rolled_back = false;           // it is an older copy of the machine's previous disk
+    std::set<uint64_t> histories = {};  // that its store has had since the last recovery from it
   };
   struct Start {
     size_t disk = 0;
@@ -33,6 +34,12 @@ struct History {
     uint64_t key = 0;
     bool anonymous = false;
     int64_t revision = 0;
+    uint64_t member = 0;
+  };
+  // A restore or a recovery.
+  struct Recovery {
+    std::set<uint64_t> replaced;  // the voters that were left behind
+    Instant visible;              // since when they can reach the new cluster
   };
   // A successful linearizable read of all keys.
   struct Read {
@@ -63,6 +70,8 @@ struct History {
     std::set<uint64_t> voters = {};  // according to its log, committed or not
     size_t size = 0;                 // of its roster
     int64_t revision = 0;
+    size_t disk = 0;
+    std::set<uint64_t> histories = {};  // of its store and its kept copies
   };
 
   size_t size_min = 0;  // the smallest cluster size that the operator has asked for
@@ -73,6 +82,7 @@ struct History {
   std::vector<Write> writes = {};
   std::vector<Read> reads = {};
   std::vector<Voters> voters = {};
+  std::vector<Recovery> recoveries = {};
   std::set<uint64_t> removals_requested = {};  // by the operator
   std::set<size_t> foreign_machines = {};      // whose settings describe another cluster
   std::vector<Period> outages = {};            // down, paused, or with a cut link

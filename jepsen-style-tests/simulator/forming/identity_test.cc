@@ -186,7 +186,6 @@ void ActAtRandom(FormingWorld& world, Random& random, Machines& voters, Machines
     RestartWithJoin(world, voters, voters, explicit_url);
   } else {
     const DiskImage image = ImageOf(world, voter);
-    if (world.machine(voter).leading()) return;  // only a leader that stays detects a rollback
     world.machine(voter).RollBack(image);
     world.machine(voter).Start();
   }

@@ -113,21 +113,25 @@ void Links::Dial(raft::NodeId id, Peer& peer) {
   if (remote == nullptr) return other.OnDialled(machine_);
   if (remote->options_.cluster != options_.cluster) return;
   if (remote->options_.is_removed(options_.id)) return options_.removed();
-  if (remote->options_.id != id || !remote->Accept(options_.id, machine_)) return;
+  const std::string claim = options_.locator->history().ClaimFor(id).SerializeAsString();
+  if (remote->options_.id != id || !remote->Accept(options_.id, machine_, claim)) return;
   peer.open_since = peer.heard = lane_->Now();
   peer.run = other.run();
 }
 
-bool Links::Accept(raft::NodeId id, size_t from) {
+bool Links::Accept(raft::NodeId id, size_t from, const std::string& claim) {
   Peer& peer = peers_.try_emplace(id, Peer{.machine = from, .unlisted = true}).first->second;
   server::PeerUrls connected;
   if (peer.caller && Responds({.machine = *peer.caller})) {
     const Links* const caller = world_->machine(*peer.caller).links();
     if (caller != nullptr && caller->options_.id == id) connected = {PeerUrlOf(*peer.caller)};
   }
-  const bool accepted =
-      peer.addresses.empty() || options_.reason_to_reject(id, {PeerUrlOf(from)}, connected).empty();
-  if (accepted) peer.addresses.insert(peer.caller.emplace(from));
+  bool accepted = peer.addresses.empty() ||
+                  options_.locator->ReasonToReject(id, {PeerUrlOf(from)}, connected).empty();
+  if (!accepted) return false;
+  options_.locator->CheckCaller(id, /*instance=*/0, {}, claim,
+                                [&](const std::string& reason) { accepted = reason.empty(); });
+  if (accepted || peer.addresses.empty()) peer.addresses.insert(peer.caller.emplace(from));
   return accepted;
 }
 

@@ -17,7 +17,7 @@
 #include "raft/transport/peer_calls.h"
 #include "raft/transport/transport.h"
 #include "server/membership/join_transport.h"
-#include "server/membership/startup/stored_membership.h"
+#include "server/membership/startup/member_locator.h"
 
 namespace conclave::sim::forming {
 
@@ -42,9 +42,7 @@ struct LinksOptions {
   raft::NodeId id;
   std::function<bool(raft::NodeId id)> is_removed;
   std::function<void()> removed;  // a peer reports that this member was removed
-  // As PeerNetworkOptions::reason_to_reject.
-  std::function<std::string(raft::NodeId, const server::PeerUrls&, const server::PeerUrls&)>
-      reason_to_reject = {};
+  server::MemberLocator* locator = nullptr;
 };
 
 // A link opens only to the expected member of the same cluster. The handshake takes no time.
@@ -76,7 +74,7 @@ class Links : public LinksBase {
   void Tick();
   bool Responds(const Peer& peer) const;
   void Dial(raft::NodeId id, Peer& peer);
-  bool Accept(raft::NodeId id, size_t from);
+  bool Accept(raft::NodeId id, size_t from, const std::string& claim);
   void Close(raft::NodeId id, Peer& peer);
   // Returns null if no link to the peer can be opened now.
   const Peer* OpenLink(raft::NodeId id);

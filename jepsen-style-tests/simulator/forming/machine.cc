@@ -8,11 +8,15 @@
 #include "fmt/format.h"
 #include "jepsen-style-tests/simulator/forming/forming_world.h"
 #include "jepsen-style-tests/simulator/world/process_parts.h"
+#include "kvstore/cluster_history.h"
 #include "server/api/member.h"
+#include "server/bootstrap/history_file.h"
+#include "server/bootstrap/kept_copies.h"
 #include "server/config/join_flags.h"
 #include "server/membership/startup/data_marks.h"
 #include "server/membership/startup/joiner.h"
 #include "server/membership/startup/member_locator.h"
+#include "server/membership/startup/new_cluster.h"
 #include "server/membership/startup/rollback_guard.h"
 #include "server/storage.h"
 
@@ -168,6 +172,22 @@ server::ServerConfig& Machine::Configure() {
   return config_;
 }
 
+void Machine::Recover() {
+  Kill();
+  recovers_ = true;
+  Start();
+}
+
+conclavepb::ClusterHistory Machine::Backup() const {
+  return kv::ReadClusterHistory(*process_->storage.engine);
+}
+
+void Machine::Restore(const conclavepb::ClusterHistory& backup) {
+  Wipe();
+  backup_ = backup;
+  Start();
+}
+
 void Machine::Pause() {
   if (!running()) return;
   process_->lane.Pause();
@@ -187,7 +207,7 @@ void Machine::Supervise() {
     crash_at_.reset();
     Crash();
     world_->scheduler().After(kRebootTime, [this] { Start(); });
-  } else if (process_->lane.silent()) {
+  } else if (process_->lane.silent() || (process_->rejoins && config_.join.empty())) {
     Kill();
   } else if (process_->rejoins || process_->restarts) {
     const bool move_aside = process_->rejoins;
@@ -201,7 +221,8 @@ void Machine::Supervise() {
 
 void Machine::Launch(bool move_aside) {
   if (running() || retired_) return;
-  config_.initial_cluster.front().name = config_.name;  // as parsing the flags again would
+  // As parsing the flags again would.
+  if (!config_.join.empty()) config_.initial_cluster.front().name = config_.name;
   ++run_;
   process_ = std::make_unique<Process>(this);
   if (crash_at_) disk_->CrashAfter(*crash_at_ - disk_->operations());
@@ -222,6 +243,8 @@ absl::Status Machine::Boot(bool move_aside) {
     }
   }
   process_->has_removed_copy = server::DataDir::HasRemovedCopy(*disk_, config_);
+  // As if no peer had responded before the start.
+  if (config_.join.empty()) return OpenMember(server::InitialIdentity(config_).value());
   return server::DataDir::HasMember(*disk_, config_) ? OpenMember({}) : Wait();
 }
 
@@ -237,6 +260,7 @@ absl::Status Machine::Wait() {
                                 .bootstrap_member = config_.bootstrap_member,
                                 .replica = config_.replica,
                                 .was_member = process_->has_removed_copy,
+                                .has_backup = backup_.has_value(),
                                 .seed = random_.Next(),
                                 .listen_first = Milliseconds(1500)};
   const auto decided = [this](const server::Identity& identity) {
@@ -287,11 +311,39 @@ absl::Status Machine::OpenMember(const server::Identity& admitted) {
       process.storage.store->IsRemoved(identity.member_id.value()) ||
       server::HasDataMark(*disk_, config_, identity.cluster_id, server::DataMark::kRolledBack);
   if (process.rejoins) return status;
+  if (std::exchange(recovers_, false)) {
+    LeaveCluster();
+    return status;
+  }
+  if (const auto backup = std::exchange(backup_, std::nullopt)) {
+    kv::WriteBatch batch;
+    batch.Put(kv::kClusterHistoryKey, backup->SerializeAsString());
+    process.storage.engine->Write(batch);
+    process.storage.engine->Flush();
+  }
   process.locator = std::make_unique<server::MemberLocator>(
       server::MemberLocator::Parts{&config_, process.data_dir.get(), &process.storage,
                                    &process.lane, &process.join_calls, random_.Next()});
   StartMember();
   return status;
+}
+
+// Follows RecoverCluster and ForceNewCluster of server/storage.cc.
+void Machine::LeaveCluster() {
+  const server::MemberStorage& storage = process_->storage;
+  const raft::NodeId self = process_->data_dir->identity().member_id;
+  const auto task = server::TaskOfNewCluster(storage.recovered, *storage.store, self);
+  storage.wal->Append(task.value().value(), [this] {
+    server::DataDir& data_dir = *process_->data_dir;
+    const auto old = server::LoadHistory(data_dir, process_->storage).history();
+    const uint64_t cluster = config_.join.empty() ? old.cluster_id() : random_.Next();
+    FailUnlessOk(server::BeginHistory(
+        *disk_, data_dir,
+        server::NewHistory(old, cluster, random_.Next(), process_->lane.WallMilliseconds())));
+    FailUnlessOk(data_dir.ChangeClusterId(cluster));
+    world_->history().disks[disk_number_].histories.erase(old.id());
+    process_->restarts = true;
+  });
 }
 
 void Machine::StartMember() {
@@ -308,10 +360,14 @@ void Machine::StartMember() {
   const auto is_removed = [store = process.storage.store.get()](raft::NodeId id) {
     return store->IsRemoved(id.value());
   };
-  process.links = std::make_unique<Links>(
-      world_, index_, &process.lane,
-      LinksOptions{identity.cluster_id, identity.member_id, is_removed, [this] { OnRemoved(); },
-                   std::bind_front(&server::MemberLocator::ReasonToReject, process.locator.get())});
+  process.links =
+      std::make_unique<Links>(world_, index_, &process.lane,
+                              LinksOptions{identity.cluster_id, identity.member_id, is_removed,
+                                           [this] {
+                                             process_->guard->Isolate();
+                                             OnRemoved();
+                                           },
+                                           process.locator.get()});
   process.guard = std::make_unique<server::RollbackGuard>(process.links.get());
   server::MemberOptions options;
   options.node.cluster_id = identity.cluster_id;
@@ -326,7 +382,7 @@ void Machine::StartMember() {
   options.membership.initial_members = server::InitialMembers(identity);
   const auto log = [this](std::string_view line) { world_->OnStep(index_, line); };
   options.autopilot = {
-      .enabled = true,
+      .enabled = !config_.join.empty(),
       .cluster_size = static_cast<uint32_t>(config_.cluster_size),
       .token = config_.initial_cluster_token,
       .join_urls = server::ToStrings(server::JoinUrlsOf(config_).value()),
@@ -353,18 +409,20 @@ void Machine::StartMember() {
 void Machine::GuardMember() {
   server::Node& node = process_->member->node();
   const auto disqualify = [this] {
-    world_->OnStep(index_, "is a copy, or was rolled back");
+    world_->OnStep(index_, "is a copy, superseded or rolled back");
     process_->guard->Isolate();
     process_->disqualified = true;
     process_->lane.RunAt(process_->lane.Now() + kRebootTime, [this] { process_->restarts = true; });
   };
-  process_->guard->Watch(&node.core(), [this, disqualify, cluster = node.options().cluster_id] {
+  const auto rolled_back = [this, disqualify, cluster = node.options().cluster_id] {
     FailUnlessOk(server::SetDataMark(*disk_, config_, cluster, server::DataMark::kRolledBack));
     disqualify();
-  });
+  };
+  process_->guard->Watch(&node.core(), rolled_back);
   process_->locator->Attach(&node, process_->links.get(),
                             {.urls_changed = [this] { SetPeers(); },
-                             .duplicated = disqualify,
+                             .disqualified = disqualify,
+                             .rolled_back = rolled_back,
                              .orphaned = [this] { OnRemoved(); }});
 }
 
@@ -392,6 +450,9 @@ void Machine::AfterTask() {
   if (std::exchange(process_->state, state) == state) return;
   const uint64_t cluster = node.options().cluster_id;
   if (has_entries) world_->history().disks[disk_number_].clusters.insert(cluster);
+  if (const uint64_t id = process_->locator->history().history().id(); id != 0 && serving()) {
+    world_->history().disks[disk_number_].histories.insert(id);
+  }
   if (const std::string applied = node.store().position().configuration; !applied.empty()) {
     world_->OnVoters(cluster, node.store().applied_index(),
                      VotersOf(raft::DecodeConfiguration(applied).value()));
@@ -402,10 +463,8 @@ void Machine::AfterTask() {
   // Follows Server::DeleteRemovedCopy.
   const bool restored = serving() && (replica() || configuration.IsVoter(node.id()));
   if (restored && std::exchange(process_->has_removed_copy, false)) {
-    process_->background.Post([this, cluster] {
-      if (server::DataDir::RemovedCopyIsOfAnotherCluster(*disk_, config_, cluster)) return;
-      FailUnlessOk(server::DataDir::DeleteRemovedCopy(*disk_, config_));
-    });
+    process_->background.Post(
+        [this] { FailUnlessOk(server::DeleteRedundantCopy(*disk_, config_)); });
   }
 }
 
@@ -429,9 +488,25 @@ Links* Machine::links() const {
   return runs_member ? process_->links.get() : nullptr;
 }
 
+std::set<uint64_t> Machine::Histories() const {
+  std::set<uint64_t> ids;
+  std::vector<std::string> folders = server::ListKeptCopies(*disk_, config_);
+  // A store that another history has replaced no longer matches the member's file.
+  if (links() != nullptr && Backup().id() != 0) {
+    ids.insert(Backup().id());
+  } else {
+    folders.push_back(config_.data_dir + "/member");
+  }
+  for (const std::string& folder : folders) {
+    if (const auto file = server::ReadHistoryFile(*disk_, folder)) ids.insert(file->history().id());
+  }
+  return ids;
+}
+
 History::Node Machine::Describe() const {
   History::Node described{.replica = replica(),
-                          .has_removed_copy = server::DataDir::HasRemovedCopy(*disk_, config_)};
+                          .has_removed_copy = server::DataDir::HasRemovedCopy(*disk_, config_),
+                          .disk = disk_number_};
   if (links() == nullptr) return described;
   server::Node& node = process_->member->node();
   described.cluster = node.options().cluster_id;

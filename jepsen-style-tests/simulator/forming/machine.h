@@ -16,6 +16,7 @@
 #include "jepsen-style-tests/simulator/world/sim_call.h"
 #include "jepsen-style-tests/simulator/world/sim_disk.h"
 #include "kvstore/engine/memory_home.h"
+#include "kvstore/proto/history.pb.h"
 #include "server/config/config.h"
 
 namespace conclave::sim::forming {
@@ -51,6 +52,13 @@ class Machine {
   void Retire();
   // Kills the process, and returns the settings for the next start.
   server::ServerConfig& Configure();
+  // Restarts the process as with --recover, or with --force-new-cluster in a static cluster. The
+  // revision is not raised.
+  void Recover();
+  // Returns a backup of its running member, which holds only the record of its history.
+  conclavepb::ClusterHistory Backup() const;
+  // Wipes the disk, and starts the process as with --bootstrap-from.
+  void Restore(const conclavepb::ClusterHistory& backup);
   // Suspends the process.
   void Pause();
   // Resumes the process, and cancels CrashAfter.
@@ -64,13 +72,16 @@ class Machine {
   bool serving() const;  // it runs a member that has caught up with a formed cluster
   bool leading() const;
   bool rolled_back() const;
-  bool disqualified() const;  // its member has just found that it is a copy or was rolled back
+  bool disqualified()
+      const;  // its member has just found that it is a copy, superseded or rolled back
   bool replica() const { return config_.replica; }
   uint64_t run() const { return run_; }  // the number of its latest process
   uint64_t disk_operations() const { return disk_->operations(); }
   Links* links() const;  // null unless it runs a member
   // Returns the state of its member, which is empty if none is running.
   History::Node Describe() const;
+  // Returns the IDs of the histories whose data is on its disk.
+  std::set<uint64_t> Histories() const;
 
   // Runs `task` in the process with the number `run`, unless that has exited.
   void Deliver(uint64_t run, Task task);
@@ -92,6 +103,7 @@ class Machine {
   absl::Status Wait();
   absl::Status OpenStorage(const server::Identity& admitted);
   absl::Status OpenMember(const server::Identity& admitted);
+  void LeaveCluster();
   void StartMember();
   void GuardMember();
   void SetPeers();
@@ -102,6 +114,8 @@ class Machine {
   const size_t index_;
   server::ServerConfig config_;
   bool retired_ = false;
+  bool recovers_ = false;
+  std::optional<conclavepb::ClusterHistory> backup_;
   Random random_;
   std::unique_ptr<SimDisk> disk_;
   size_t disk_number_ = 0;                           // in the history

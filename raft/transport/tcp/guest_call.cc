@@ -14,6 +14,7 @@ PeerNetworkOptions NetworkOptionsOf(const GuestOptions& options, std::string* fa
   network.cluster_id = options.cluster_id;
   network.id = options.id;
   network.handshake_timeout = options.handshake_timeout;
+  network.connect_timeout = options.handshake_timeout / 3;
   network.security = options.security;
   network.log = [failure](std::string_view line) { *failure = std::string(line); };
   return network;

@@ -4,6 +4,7 @@
 #include <charconv>
 #include <utility>
 
+#include "absl/strings/escaping.h"
 #include "base/check.h"
 #include "base/coding.h"
 #include "base/crc32c.h"
@@ -24,6 +25,7 @@ constexpr size_t kVerdictHeadBytes = kMagicBytes + 4 + 2 * 8 + 1 + 1;
 constexpr size_t kRefusalBytesMax = 255;
 constexpr size_t kUrlsMax = 8;
 constexpr std::string_view kInstancePrefix = ",instance=";
+constexpr std::string_view kClaimPrefix = ",claim=";
 
 void AppendChecksum(size_t begin, std::string& out) {
   PutFixed32(out, Crc32c(std::string_view(out).substr(begin)));
@@ -62,13 +64,22 @@ uint64_t InstanceOf(const Hello& hello) {
   return instance;
 }
 
+std::string ClaimOf(const Hello& hello) {
+  const size_t prefix = hello.urls.find(kClaimPrefix);
+  if (prefix == std::string::npos) return "";
+  const std::string rest = hello.urls.substr(prefix + kClaimPrefix.size());
+  std::string claim;
+  return absl::Base64Unescape(rest.substr(0, rest.find(',')), &claim) ? claim : "";
+}
+
 // The layout of a hello cannot change, but earlier releases ignore the text after the eighth URL.
-std::string EncodeHelloUrls(std::vector<std::string> urls, uint64_t instance) {
+std::string EncodeHelloUrls(std::vector<std::string> urls, uint64_t instance,
+                            const std::string& claim) {
+  if (urls.empty()) return "";
   std::string suffix;
-  if (instance != 0 && !urls.empty()) {
-    urls.resize(kUrlsMax, std::string(urls.back()));
-    suffix = fmt::format("{}{:x}", kInstancePrefix, instance);
-  }
+  if (instance != 0) suffix += fmt::format("{}{:x}", kInstancePrefix, instance);
+  if (!claim.empty()) suffix += fmt::format("{}{}", kClaimPrefix, absl::Base64Escape(claim));
+  if (!suffix.empty()) urls.resize(kUrlsMax, std::string(urls.back()));
   const std::string text = fmt::format("{}{}", fmt::join(urls, ","), suffix);
   return text.size() <= kHelloUrlsBytesMax ? text : "";
 }

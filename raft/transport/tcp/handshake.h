@@ -61,8 +61,11 @@ struct Verdict {
 std::vector<std::string> UrlsOf(const Hello& hello);
 // Returns the number that identifies the sender's process, or 0 if the hello has none.
 uint64_t InstanceOf(const Hello& hello);
+// Returns the bytes of PeerNetworkOptions::claim_for, or an empty string if the hello has none.
+std::string ClaimOf(const Hello& hello);
 // Returns the text of Hello::urls, or an empty string if it would be too long. `instance` may be 0.
-std::string EncodeHelloUrls(std::vector<std::string> urls, uint64_t instance);
+std::string EncodeHelloUrls(std::vector<std::string> urls, uint64_t instance,
+                            const std::string& claim = "");
 
 void AppendHello(const Hello& hello, std::string& out);
 void AppendVerdict(const Verdict& verdict, std::string& out);

@@ -176,7 +176,7 @@ Hello PeerLink::OwnHello() const {
   return {.cluster_id = options.cluster_id,
           .from = options.id,
           .to = peer_.id,
-          .urls = EncodeHelloUrls(options.own_urls, options.instance)};
+          .urls = EncodeHelloUrls(options.own_urls, options.instance, options.claim_for(peer_.id))};
 }
 
 std::string PeerLink::PeerName() const {

@@ -10,6 +10,7 @@
 #include "base/text.h"
 #include "fmt/format.h"
 #include "fmt/ranges.h"
+#include "raft/transport/network_wait.h"
 #include "raft/transport/tcp/handshake.h"
 
 namespace conclave::server {
@@ -25,6 +26,8 @@ absl::StatusOr<std::unique_ptr<PeerNetwork>> PeerNetwork::Start(EventLoop* loop,
                                                                 Executor* background,
                                                                 PeerNetworkOptions options) {
   std::vector<PeerAddress> peers = std::move(options.peers);
+  options.connect_timeout = NetworkWait(options.connect_timeout, options.election_timeout);
+  options.handshake_timeout = NetworkWait(options.handshake_timeout, options.election_timeout);
   std::unique_ptr<PeerNetwork> network(new PeerNetwork(loop, background, std::move(options)));
   for (const std::string& url : network->options_.listen_urls) {
     if (absl::Status status = network->Listen(url); !status.ok()) return status;
@@ -327,7 +330,8 @@ void PeerNetwork::OnAnswer(raft::NodeId peer, AnswerFrame answer) {
 
 void PeerNetwork::OnHello(PeerSession* session, const Hello& hello) {
   const Verdict verdict = Judge(hello);
-  if (verdict.kind != VerdictKind::kAccepted || hello.guest() || InstanceOf(hello) == 0 ||
+  const bool checkable = InstanceOf(hello) != 0 || !ClaimOf(hello).empty();
+  if (verdict.kind != VerdictKind::kAccepted || hello.guest() || !checkable ||
       !options_.check_caller) {
     return session->FinishHandshake(hello, verdict);
   }

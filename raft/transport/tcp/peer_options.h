@@ -40,6 +40,7 @@ struct PeerNetworkOptions {
   raft::ErrorValues errors;  // of calls
 
   Duration election_timeout = Seconds(1);  // a peer silent for this long is taken for dead
+  // PeerNetwork scales these two with the election timeout (network_wait.h).
   Duration connect_timeout = Seconds(1);
   Duration handshake_timeout = Seconds(2);  // from connected to agreed, at both ends
   Duration redial_min =
@@ -73,8 +74,12 @@ struct PeerNetworkOptions {
   absl::AnyInvocable<std::string(raft::NodeId id, const std::vector<std::string>& urls,
                                  const std::vector<std::string>& connected)>
       reason_to_reject = [](raft::NodeId, const auto&, const auto&) { return std::string(); };
-  // If set, checks the sender of an acceptable hello that has an instance. Calls `done` once, now
-  // or later, with the reason to reject it or an empty string.
+  // Returns the bytes that a hello carries to the `check_caller` of `peer`.
+  absl::AnyInvocable<std::string(raft::NodeId peer) const> claim_for = [](raft::NodeId) {
+    return std::string();
+  };
+  // If set, checks the sender of an acceptable hello that has an instance or a claim. Calls `done`
+  // once, now or later, with the reason to reject it or an empty string.
   absl::AnyInvocable<void(const Hello& hello, absl::AnyInvocable<void(std::string reason)> done)>
       check_caller = nullptr;
   // A ping to `peer` came back after `elapsed`, which includes what was queued before it.

@@ -10,6 +10,7 @@
 #include "fmt/format.h"
 #include "fmt/ranges.h"
 #include "kvstore/proto/auth_change.pb.h"
+#include "raft/transport/network_wait.h"
 #include "server/config/join_flags.h"
 #include "server/config/url.h"
 #include "server/stages/disk_quorum.h"
@@ -29,6 +30,10 @@ constexpr Duration kDialBackInterval = Seconds(1);
 constexpr Duration kZoneQueryInterval = Seconds(2);
 constexpr Duration kApplicationPeriod = Seconds(3);
 constexpr Duration kUrlRetryInterval = Seconds(5);
+
+Duration WaitOf(const Node& node, Duration wait) {
+  return NetworkWait(wait, node.options().core.election_timeout);
+}
 
 bool IsWellFormed(const peerpb::JoinRequest& request) {
   if (request.locate()) return true;
@@ -205,7 +210,7 @@ void Autopilot::DialBack(Candidate& candidate) {
 void Autopilot::ForwardToLeader(peerpb::JoinRequest request, PeerCalls::Answer answer) {
   request.set_forwarded(true);
   peers_->CallPeer(node_->role().leader, PeerMethod::kJoin, request.SerializeAsString(),
-                   kForwardTimeout,
+                   WaitOf(*node_, kForwardTimeout),
                    [this, alive = alive_, request,
                     answer = std::move(answer)](const absl::StatusOr<std::string>& bytes) mutable {
                      if (!*alive) return;
@@ -287,8 +292,9 @@ void Autopilot::Tick() {
   const std::vector<etcdserverpb::Member> members = node_->store().Members();
   std::erase_if(candidates_, [&](const auto& entry) {
     const peerpb::JoinRequest& request = entry.second.request;
-    if (now - entry.second.heard > kCandidateListedFor) return true;
-    if (request.process().state() == peerpb::MemberProcess::COPY) return false;
+    if (now - entry.second.heard > WaitOf(*node_, kCandidateListedFor)) return true;
+    const peerpb::MemberProcess& process = request.process();
+    if (process.state() == peerpb::MemberProcess::COPY || process.stranded()) return false;
     const auto member = std::ranges::find(members, request.id(), &etcdserverpb::Member::id);
     return member == members.end() ? node_->store().IsRemoved(request.id())
                                    : SharesPeerUrl(*member, request);
@@ -409,7 +415,8 @@ ClusterView Autopilot::View() const {
                    .join_urls = options_.join_urls,
                    .kept_bytes = node_->store().KeptBytes(),
                    .quota_bytes = node_->options().space.quota_bytes,
-                   .disk_bytes = node_->engine().SizeBytes() + node_->engine().MergeBytes()};
+                   .disk_bytes = node_->engine().SizeBytes() + node_->engine().MergeBytes(),
+                   .lost_disk_after = WaitOf(*node_, kLostDiskAfter)};
   for (etcdserverpb::Member& member : node_->store().Members()) {
     const raft::NodeId id(member.id());
     const auto outage = unreachable_for_.find(member.id());
@@ -510,7 +517,8 @@ bool Autopilot::AdmitCandidate(const ClusterView& view) {
   std::vector<Candidate*> fresh;
   for (auto& [url, candidate] : candidates_) {
     if (!candidate.dial_result || !candidate.dial_result->ok()) continue;
-    if (node_->lane()->Now() - candidate.heard <= kCandidateFreshFor) fresh.push_back(&candidate);
+    const Duration age = node_->lane()->Now() - candidate.heard;
+    if (age <= WaitOf(*node_, kCandidateFreshFor)) fresh.push_back(&candidate);
   }
   if (AwaitsApplications(view, fresh)) return false;
   std::ranges::stable_sort(fresh, {}, [&view](const Candidate* candidate) {

@@ -9,9 +9,11 @@ conclave_library(conclave_join SOURCES join.cc DEPS conclave_joining conclave_lo
 conclave_test(conclave_join_test SOURCES join_test.cc DEPS conclave_join SLOW_UNDER_TSAN)
 
 conclave_library(conclave_joiner
-  SOURCES caller_check.cc data_marks.cc joiner.cc member_locator.cc rollback_guard.cc start_check.cc stored_membership.cc
+  SOURCES caller_check.cc copy_cleaner.cc data_marks.cc history_guard.cc history_rules.cc joiner.cc member_locator.cc
+    rollback_guard.cc start_check.cc stored_membership.cc
   DEPS conclave_base conclave_bootstrap conclave_joining conclave_peer_protos conclave_stages fmt::fmt)
+conclave_test(history_rules_test SOURCES history_rules_test.cc DEPS conclave_joiner ONE_THREAD)
 
 conclave_library(conclave_forming
-  SOURCES bootstrap_from.cc socket_join_transport.cc waiting_node.cc own_host.cc
+  SOURCES bootstrap_from.cc recover_check.cc socket_join_transport.cc waiting_node.cc own_host.cc
   DEPS conclave_http2 conclave_joiner conclave_logging conclave_metrics conclave_net conclave_peer conclave_restore nlohmann_json::nlohmann_json)

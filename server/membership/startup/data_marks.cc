@@ -9,6 +9,7 @@ namespace conclave::server {
 namespace {
 
 std::string MarkPath(const ServerConfig& config, DataMark mark) {
+  if (mark == DataMark::kSuperseded) return config.data_dir + "/member/superseded";
   return config.data_dir + (mark == DataMark::kCopy ? "/member/copy" : "/member/rolled_back");
 }
 
@@ -26,7 +27,7 @@ bool HasDataMark(FileSystem& fs, const ServerConfig& config, uint64_t cluster_id
 }
 
 absl::Status ClearDataMarks(FileSystem& fs, const ServerConfig& config) {
-  for (const DataMark mark : {DataMark::kRolledBack, DataMark::kCopy}) {
+  for (const DataMark mark : {DataMark::kRolledBack, DataMark::kCopy, DataMark::kSuperseded}) {
     const std::string path = MarkPath(config, mark);
     if (!fs.Exists(path)) continue;
     absl::Status status = fs.Remove(path);

@@ -13,6 +13,7 @@ namespace conclave::server {
 enum class DataMark : uint8_t {
   kRolledBack,  // the log lacks entries that the member has acknowledged
   kCopy,        // another process has run as the same member
+  kSuperseded,  // a restored or recovered cluster has replaced its own
 };
 
 // Sets the mark durably. Returns the disk's error.

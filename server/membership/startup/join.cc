@@ -13,6 +13,7 @@
 
 #include "base/posix_executor.h"
 #include "base/text.h"
+#include "raft/transport/network_wait.h"
 #include "raft/transport/tcp/guest_call.h"
 #include "server/config/flags.h"
 #include "server/config/validate.h"
@@ -34,6 +35,7 @@ class Inquiry {
   Inquiry(const ServerConfig& config, EventLoop* loop, const JoinOptions& join,
           const GuestOptions& guest, OnAnswer on_answer)
       : loop_(loop),
+        election_timeout_(Milliseconds(config.election_timeout_ms)),
         stop_wanted_(join.stop_wanted),
         names_("names"),
         on_answer_(std::move(on_answer)) {
@@ -46,6 +48,7 @@ class Inquiry {
       options.urls = ToStrings(member.peer_urls);
       options.seed = join.seed + index;
       options.ask_again = join.ask_again;
+      options.handshake_timeout = NetworkWait(options.handshake_timeout, election_timeout_);
       options.security = join.security;
       calls_.push_back(std::make_unique<GuestCall>(
           loop, &names_, std::move(options),
@@ -59,7 +62,7 @@ class Inquiry {
   // Until `on_answer` has said true, or `patience` is over, or it is to stop; with `once`, also
   // until each has said something or cannot be reached.
   void Run(Duration patience, bool once) {
-    const Instant deadline = loop_->Now() + patience;
+    const Instant deadline = loop_->Now() + NetworkWait(patience, election_timeout_);
     const auto all_heard = [this] {
       return std::all_of(heard_.begin(), heard_.end(), [](bool heard) { return heard; });
     };
@@ -83,6 +86,7 @@ class Inquiry {
   }
 
   EventLoop* const loop_;
+  const Duration election_timeout_;
   const std::function<bool()> stop_wanted_;
   PosixExecutor names_;  // asks the name service
   OnAnswer on_answer_;

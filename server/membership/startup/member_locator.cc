@@ -10,9 +10,9 @@
 #include "fmt/format.h"
 #include "fmt/ranges.h"
 #include "kvstore/restored_revision.h"
+#include "raft/transport/network_wait.h"
 #include "server/bootstrap/last_members.h"
 #include "server/config/join_flags.h"
-#include "server/membership/startup/data_marks.h"
 #include "server/membership/startup/start_check.h"
 
 namespace conclave::server {
@@ -21,8 +21,8 @@ namespace {
 using peerpb::MemberProcess;
 
 constexpr Duration kLocatorTick = Milliseconds(500);
-// A member at its listed address starts after this many ticks without a response.
-constexpr int kStartTicksMax = 2;
+// A member at its listed address starts after this time without a response.
+constexpr Duration kStartWaitMax = Seconds(1);
 // Between the rounds of a member without a leader. Longer than an ordinary election.
 constexpr int kFindTicks = 6;
 constexpr Duration kDuplicateProbeTimeout = Milliseconds(500);
@@ -51,10 +51,14 @@ MemberLocator::MemberLocator(const Parts& parts)
       last_members_(
           LastMembers(parts.storage->file_system, parts.data_dir->last_members(), parts.executor)
               .members()),
-      stored_(ReadStoredMembership(identity_, *parts.storage, last_members_)) {
+      stored_(ReadStoredMembership(identity_, *parts.storage, last_members_)),
+      history_(*parts.data_dir, *parts.storage, parts.instance) {
   const ServerConfig& config = *parts_.config;
-  const bool copy =
-      HasDataMark(*parts.storage->file_system, config, identity_.cluster_id, DataMark::kCopy);
+  const auto has_mark = [&](DataMark mark) {
+    return HasDataMark(*parts.storage->file_system, config, identity_.cluster_id, mark);
+  };
+  process_.set_superseded(has_mark(DataMark::kSuperseded));
+  const bool copy = superseded() || has_mark(DataMark::kCopy);
   process_.set_state(copy ? MemberProcess::COPY : MemberProcess::STARTING);
   process_.set_cluster_id(identity_.cluster_id);
   process_.set_instance(parts.instance);
@@ -89,15 +93,20 @@ void MemberLocator::Attach(Node* node, PeerCalls* peers, Events events) {
   node_ = node;
   peers_ = peers;
   events_ = std::move(events);
+  history_.Attach(node, peers, events_.rolled_back);
   process_.set_state(MemberProcess::RUNNING);
   process_.set_renamed(false);
   for (const auto& [id, listed] : Listed()) {
     const auto logged = stored_.urls.find(id);
     if (logged == stored_.urls.end() || logged->second == listed) continue;
     const Move move{
-        .from = {}, .to = logged->second, .seen = parts_.executor->Now() - kMoveHeldFor};
+        .from = {}, .to = logged->second, .seen = parts_.executor->Now() - Wait(kMoveHeldFor)};
     moves_.try_emplace(id, move).first->second.from = listed;
   }
+}
+
+Duration MemberLocator::Wait(Duration wait) const {
+  return NetworkWait(wait, Milliseconds(parts_.config->election_timeout_ms));
 }
 
 bool MemberLocator::HasLeader() const {
@@ -119,6 +128,7 @@ peerpb::JoinRequest MemberLocator::OwnRequest() const {
   process.set_last_index(node_ == nullptr ? stored_.last_index
                                           : node_->core().last_index().value());
   process.set_has_leader(HasLeader());
+  process.set_stranded(!stranded_.empty() && !HasLeader());
   process.set_revision(parts_.storage->store->revision());
   return request;
 }
@@ -165,7 +175,7 @@ void MemberLocator::Accept(raft::NodeId member, const PeerUrls& urls) {
   if (urls.empty() || listed == all.end() || ShareAddress(listed->second, urls)) return;
   const Instant now = parts_.executor->Now();
   const PeerUrls before = MovedTo(member, listed->second);
-  if (!before.empty() && before != urls && now - moves_[member].seen < kMoveHeldFor) return;
+  if (!before.empty() && before != urls && now - moves_[member].seen < Wait(kMoveHeldFor)) return;
   moves_[member] = {.from = listed->second, .to = urls, .seen = now};
   if (node_ != nullptr && before != urls) events_.urls_changed();
 }
@@ -185,12 +195,18 @@ std::string MemberLocator::ReasonToReject(raft::NodeId member, const PeerUrls& u
       HexId(member), fmt::join(urls, ","));
 }
 
+// The claim comes last, because that of a clone could disqualify this member.
 void MemberLocator::CheckCaller(raft::NodeId member, uint64_t instance, const PeerUrls& urls,
-                                CallerCheck::Done done) {
+                                const std::string& claim, CallerCheck::Done done) {
+  if (instance == 0) return done(history_.Admit(member, claim));
   const PeerUrls known = Urls()[member];
   std::set<std::string> all(known.begin(), known.end());
   all.insert(urls.begin(), urls.end());
-  caller_check_.Check(member, instance, all, std::move(done));
+  caller_check_.Check(member, instance, all,
+                      [this, alive = alive_, member, claim,
+                       done = std::move(done)](const std::string& reason) mutable {
+                        if (*alive) done(reason.empty() ? history_.Admit(member, claim) : reason);
+                      });
 }
 
 // ---- Responding. ----
@@ -219,7 +235,7 @@ void MemberLocator::Locate(const peerpb::JoinRequest& request, peerpb::JoinRespo
   peerpb::JoinRequest probe;
   probe.set_locate(true);
   peers_->CallPeer(
-      caller, PeerMethod::kJoin, probe.SerializeAsString(), kDuplicateProbeTimeout,
+      caller, PeerMethod::kJoin, probe.SerializeAsString(), Wait(kDuplicateProbeTimeout),
       [this, alive = alive_, request, response = std::move(response),
        done = std::move(done)](const absl::StatusOr<std::string>& bytes) mutable {
         if (!*alive) return;
@@ -234,18 +250,20 @@ void MemberLocator::Locate(const peerpb::JoinRequest& request, peerpb::JoinRespo
 void MemberLocator::ConsiderCaller(const peerpb::JoinRequest& request,
                                    peerpb::JoinResponse& response) {
   *response.mutable_process() = OwnRequest().process();
+  if (process_.state() == MemberProcess::RUNNING) *response.mutable_history() = history_.history();
   const MemberProcess& caller = request.process();
-  if (caller.cluster_id() != identity_.cluster_id) return;
+  const bool same_cluster = caller.cluster_id() == identity_.cluster_id;
   const raft::NodeId member(request.id());
   const PeerUrls urls = ToPeerUrls(request.peer_urls());
-  if (request.through_join() && !response.duplicate() && MayBeFollowed(caller)) {
+  if (same_cluster && request.through_join() && !response.duplicate() && MayBeFollowed(caller)) {
     // --join does not list read replicas.
     if (caller.explicit_url() || caller.replica()) Accept(member, urls);
     response.set_address_accepted(IsAccepted(member, urls));
     round_wanted_ |= !response.address_accepted();
   }
-  const bool waits =
-      caller.state() == MemberProcess::WAITING || caller.state() == MemberProcess::COPY;
+  const bool waits = same_cluster ? caller.state() == MemberProcess::WAITING ||
+                                        caller.state() == MemberProcess::COPY
+                                  : caller.superseded() || caller.stranded();
   response.set_blocked(waits && !response.address_accepted() && !urls.empty());
   if (response.blocked()) response.set_reason(ReasonToWait(request));
 }
@@ -256,7 +274,8 @@ void MemberLocator::Tick() {
   timer_ = parts_.executor->RunAt(parts_.executor->Now() + kLocatorTick, [this] { Tick(); });
   ticks_ = HasLeader() ? 0 : ticks_ + 1;
   if (process_.state() == MemberProcess::STARTING) {
-    may_start_ |= !process_.moved() && ticks_ >= kStartTicksMax;
+    may_start_ |=
+        !process_.moved() && round_.successor == 0 && ticks_ * kLocatorTick >= Wait(kStartWaitMax);
     return;
   }
   if (HasLeader() && (process_.moved() || !moves_.empty())) {
@@ -266,44 +285,53 @@ void MemberLocator::Tick() {
   }
   const bool due =
       round_wanted_ || ticks_ >= kFindTicks || process_.state() == MemberProcess::WAITING;
-  if (due && round_.pending == 0) StartRound();
+  // Even with a leader, a member that is not connected may have been recovered.
+  const bool watches = HasLeader() && !process_.replica();
+  if ((due || watches) && round_.pending == 0) StartRound(/*only_unconnected=*/!due);
 }
 
-void MemberLocator::StartRound() {
-  std::set<std::string> urls(join_urls_.begin(), join_urls_.end());
-  std::set<std::string> voters;
+void MemberLocator::StartRound(bool only_unconnected) {
+  const raft::Configuration& members =
+      node_ != nullptr ? node_->core().configuration() : stored_.configuration;
+  std::map<std::string, Asked> urls;
+  for (const std::string& url : only_unconnected ? PeerUrls() : join_urls_) urls[url].join = true;
   for (const auto& [id, listed] : Listed()) {
-    urls.insert(listed.begin(), listed.end());
-    if (node_ != nullptr && node_->core().configuration().IsVoter(id)) {
-      voters.insert(listed.begin(), listed.end());
+    const bool self = id == identity_.member_id;
+    if (only_unconnected && (self || peers_->ConnectedSince(id))) continue;
+    for (const std::string& url : listed) {
+      urls[url].member |= members.Contains(id);
+      urls[url].voter |= members.IsVoter(id);
     }
   }
-  round_ = {.pending = urls.size(), .voters_incomplete = voters.empty()};
+  round_ = {.pending = urls.size(), .voters_incomplete = node_ == nullptr};
   round_wanted_ = false;
   ticks_ = 0;
   peerpb::JoinRequest request = OwnRequest();
-  for (const std::string& url : urls) {
-    const bool from_join = std::ranges::count(join_urls_, url) != 0;
-    const bool from_voter = voters.contains(url);
-    request.set_through_join(from_join || identified_);
-    parts_.transport->Ask(url, request.SerializeAsString(),
-                          [this, alive = alive_, from_join, from_voter](const auto& replies) {
+  for (const auto& entry : urls) {
+    request.set_through_join(entry.second.join || identified_);
+    parts_.transport->Ask(entry.first, request.SerializeAsString(),
+                          [this, alive = alive_, asked = entry.second](const auto& replies) {
                             if (!*alive) return;
-                            for (const auto& reply : replies) OnReply(reply, from_join, from_voter);
+                            for (const auto& reply : replies) OnReply(reply, asked);
                             if (--round_.pending == 0) FinishRound();
                           });
   }
 }
 
-void MemberLocator::OnReply(const JoinTransport::Reply& reply, bool from_join, bool from_voter) {
+void MemberLocator::OnReply(const JoinTransport::Reply& reply, Asked asked) {
+  const bool from_join = asked.join;
   peerpb::JoinResponse response;
   if (!reply.response.ok() || !response.ParseFromString(*reply.response)) {
     round_.join_incomplete |= from_join;
-    round_.voters_incomplete |= from_voter;
+    round_.voters_incomplete |= asked.voter;
     return;
   }
   const MemberProcess other = response.process();
-  if (response.cluster().cluster_id() != identity_.cluster_id) {
+  if (asked.member && Supersedes(response.history(), history_.history())) {
+    round_.successor = other.cluster_id();
+    ConsiderSuccessor();
+  }
+  if (!IsOfHistory(response, history_.history())) {
     const bool newest =
         !round_.other_cluster || other.revision() > round_.other_cluster->revision();
     if (from_join && response.formed() && other.has_leader() && newest)
@@ -312,16 +340,19 @@ void MemberLocator::OnReply(const JoinTransport::Reply& reply, bool from_join, b
   }
   if (process_.state() == MemberProcess::COPY) return;
   const peerpb::JoinRequest own = OwnRequest();
-  if (ShowsDuplicate(own, response) && !SEEDED_BUG(kCopyActsAsMember)) return BecomeCopy();
-  if (response.member_id() == own.id()) return;
+  if (ShowsDuplicate(own, response) && !SEEDED_BUG(kCopyActsAsMember)) {
+    return Disqualify(DataMark::kCopy);
+  }
+  if (response.member_id() == own.id() || other.superseded()) return;
   // Earlier releases accept a member at any address.
   if (!response.has_process()) response.set_address_accepted(from_join || identified_);
   const bool runs = other.state() == MemberProcess::RUNNING;
   identified_ |= from_join && runs && !other.moved() && response.address_accepted();
   if (uses_join()) LearnMoves(response, from_join);
   if (runs && process_.state() == MemberProcess::STARTING && !process_.moved()) {
-    may_start_ = !uses_join() || !ShowsMovedAway(own, response);
-    if (!may_start_) process_.set_state(MemberProcess::WAITING);
+    const bool moved_away = uses_join() && ShowsMovedAway(own, response);
+    may_start_ = !moved_away && round_.successor == 0;
+    if (moved_away) process_.set_state(MemberProcess::WAITING);
   }
   round_.responses.push_back(std::move(response));
 }
@@ -337,6 +368,7 @@ void MemberLocator::LearnMoves(const peerpb::JoinResponse& response, bool from_j
 }
 
 void MemberLocator::FinishRound() {
+  ConsiderSuccessor();
   if (process_.state() == MemberProcess::COPY) return;
   if (node_ != nullptr) return ConsiderOtherCluster();
   const auto& responses = round_.responses;
@@ -357,6 +389,7 @@ void MemberLocator::ConsiderOtherCluster() {
       !std::ranges::all_of(round_.responses, is_replica)) {
     return;
   }
+  if (round_.successor == round_.other_cluster->cluster_id()) return events_.orphaned();
   const int64_t revision = round_.other_cluster->revision();
   const bool began_empty = revision != 0 && revision < kv::kRestoreRevisionStep &&
                            !SEEDED_BUG(kReplicaJoinsEmptyCluster);
@@ -374,17 +407,30 @@ void MemberLocator::ConsiderOtherCluster() {
   if (reason != stranded_) events_.stranded(stranded_ = std::move(reason));
 }
 
-// Without the mark, the copy could take the member's place while the original restarts.
-void MemberLocator::BecomeCopy() {
+// The address may be a former member's, which a rehearsal has taken since. So a member that can get
+// the current list from a leader catches up first.
+void MemberLocator::ConsiderSuccessor() {
+  if (round_.successor == 0 || process_.replica() || process_.state() == MemberProcess::COPY)
+    return;
+  const auto has_leader = [](const auto& response) { return response.process().has_leader(); };
+  const bool is_current =
+      HasLeader() ? node_->may_serve()
+                  : round_.pending == 0 && std::ranges::none_of(round_.responses, has_leader);
+  if (is_current && !SEEDED_BUG(kSuccessorIgnored)) Disqualify(DataMark::kSuperseded);
+}
+
+// Without the mark, this process could serve again while the original or the successor restarts.
+void MemberLocator::Disqualify(DataMark mark) {
+  process_.set_superseded(mark == DataMark::kSuperseded);
   process_.set_state(MemberProcess::COPY);
   may_start_ = false;
   round_wanted_ = true;
-  const absl::Status status = SetDataMark(*parts_.storage->file_system, *parts_.config,
-                                          identity_.cluster_id, DataMark::kCopy);
+  const absl::Status status =
+      SetDataMark(*parts_.storage->file_system, *parts_.config, identity_.cluster_id, mark);
   if (!status.ok()) {
     Fatal(fmt::format("{} (cannot record that: {})", Reason(), MessageOf(status)));
   }
-  if (node_ != nullptr) events_.duplicated();
+  if (node_ != nullptr) events_.disqualified();
 }
 
 }  // namespace conclave::server

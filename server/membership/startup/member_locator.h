@@ -1,7 +1,7 @@
 // Keeps each member ID in one place. Before a member starts, the locator asks the other members
 // whether it is a copy or has moved (start_check.h). Later it finds the members that have moved,
-// and decides from which addresses a member may connect. The simulator runs it unchanged. On the
-// main event loop.
+// decides from which addresses a member may connect, and stops this member if another history has
+// replaced its own. The simulator runs it unchanged. On the main event loop.
 #pragma once
 
 #include <cstdint>
@@ -19,6 +19,8 @@
 #include "server/config/config.h"
 #include "server/membership/join_transport.h"
 #include "server/membership/startup/caller_check.h"
+#include "server/membership/startup/data_marks.h"
+#include "server/membership/startup/history_guard.h"
 #include "server/membership/startup/stored_membership.h"
 #include "server/proto/peer.pb.h"
 #include "server/stages/node.h"
@@ -38,7 +40,8 @@ class MemberLocator {
   };
   struct Events {
     std::function<void()> urls_changed;  // Urls has a new result
-    std::function<void()> duplicated;    // this process is a copy, and must stop acting at once
+    std::function<void()> disqualified;  // it is a copy or superseded, and must stop acting at once
+    std::function<void()> rolled_back;   // see HistoryGuard::Attach
     std::function<void()> orphaned;      // another cluster has replaced that of this read replica
     // This read replica has found another cluster at --join, and does not join it.
     std::function<void(const std::string& reason)> stranded = [](const std::string&) {};
@@ -52,6 +55,7 @@ class MemberLocator {
   MemberLocator& operator=(const MemberLocator&) = delete;
 
   JoinTransport* transport() const { return parts_.transport; }
+  const HistoryGuard& history() const { return history_; }
   // Returns the number that this process presents for CheckCaller, or 0 without --join.
   uint64_t instance() const { return uses_join() ? parts_.instance : 0; }
 
@@ -60,6 +64,8 @@ class MemberLocator {
   bool may_start() const { return may_start_; }
   // Returns true if the member may not start, and its cluster has removed it. The node can rejoin.
   bool removed() const { return removed_; }
+  // Returns true if the member may not start, because another history has replaced its own.
+  bool superseded() const { return process_.superseded(); }
   // Returns why the member may not start, or an empty string while the first round is in progress.
   std::string Reason() const;
   // Returns the response to PeerMethod::kJoin, or an error for a node without data.
@@ -77,9 +83,9 @@ class MemberLocator {
   // Returns why a member that announces `urls` may not connect, or else an empty string.
   // `connected` has the URLs of its open connection, if any.
   std::string ReasonToReject(raft::NodeId member, const PeerUrls& urls, const PeerUrls& connected);
-  // Dials back a member that announces `urls`. See CallerCheck.
+  // Dials back a member that announces `urls` (CallerCheck) unless `instance` is 0, and then checks its claim (HistoryGuard).
   void CheckCaller(raft::NodeId member, uint64_t instance, const PeerUrls& urls,
-                   CallerCheck::Done done);
+                   const std::string& claim, CallerCheck::Done done);
 
  private:
   // An accepted address that is not in the member list yet.
@@ -95,8 +101,17 @@ class MemberLocator {
     bool voters_incomplete = false;                    // likewise, the address of a listed voter
     // A member of another cluster that has a leader, and responded at an address of --join.
     std::optional<peerpb::MemberProcess> other_cluster = {};
+    uint64_t successor = 0;  // the ID of a cluster that supersedes this one, at a member's address
   };
 
+  // What an address is to this member.
+  struct Asked {
+    bool join = false;
+    bool member = false;
+    bool voter = false;
+  };
+
+  Duration Wait(Duration wait) const;
   bool uses_join() const { return !join_urls_.empty(); }
   bool HasLeader() const;
   UrlsByMember Listed() const;
@@ -109,12 +124,13 @@ class MemberLocator {
   peerpb::JoinRequest OwnRequest() const;
 
   void Tick();
-  void StartRound();
-  void OnReply(const JoinTransport::Reply& reply, bool from_join, bool from_voter);
+  void StartRound(bool only_unconnected = false);
+  void OnReply(const JoinTransport::Reply& reply, Asked asked);
   void LearnMoves(const peerpb::JoinResponse& response, bool from_join);
   void FinishRound();
   void ConsiderOtherCluster();
-  void BecomeCopy();
+  void ConsiderSuccessor();
+  void Disqualify(DataMark mark);
 
   const Parts parts_;
   const Identity& identity_;
@@ -122,6 +138,7 @@ class MemberLocator {
   const PeerUrls join_urls_;
   const std::vector<InitialMember> last_members_;
   const StoredMembership stored_;
+  HistoryGuard history_;
   peerpb::MemberProcess process_;
   bool may_start_ = false;
   bool removed_ = false;
@@ -131,7 +148,7 @@ class MemberLocator {
   Round round_;
   std::string stranded_;  // the last reason that was reported
   bool round_wanted_ = false;
-  int ticks_ = 0;  // since the last round began
+  int ticks_ = 0;  // without a leader, since the last round began
   Node* node_ = nullptr;
   PeerCalls* peers_ = nullptr;
   Events events_;

@@ -6,6 +6,7 @@
 
 #include "base/net/address.h"
 #include "fmt/format.h"
+#include "raft/transport/network_wait.h"
 
 namespace conclave::server {
 namespace {
@@ -70,6 +71,7 @@ void SocketJoinTransport::Call(uint64_t number, const std::string& url,
     exchange.replies.push_back({url, addresses.status()});
     return FinishAt(number, loop_->Now());
   }
+  const Duration timeout = NetworkWait(kExchangeTimeout, election_timeout_);
   exchange.answered.resize(addresses->size());
   for (const std::string& address : *addresses) {
     const size_t index = exchange.replies.size();
@@ -79,7 +81,8 @@ void SocketJoinTransport::Call(uint64_t number, const std::string& url,
                                     GuestOptions{.id = raft::kNoNode,
                                                  .urls = {address},
                                                  .seed = number,
-                                                 .ask_again = kExchangeTimeout,
+                                                 .ask_again = timeout,
+                                                 .handshake_timeout = timeout * 3 / 4,
                                                  .security = security_,
                                                  .method = method_,
                                                  .request = exchange.request},
@@ -87,7 +90,7 @@ void SocketJoinTransport::Call(uint64_t number, const std::string& url,
                                       OnAnswer(number, index, std::move(response));
                                     }));
   }
-  FinishAt(number, loop_->Now() + kExchangeTimeout);
+  FinishAt(number, loop_->Now() + timeout);
 }
 
 void SocketJoinTransport::OnAnswer(uint64_t number, size_t index,

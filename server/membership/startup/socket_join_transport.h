@@ -26,6 +26,7 @@ class SocketJoinTransport : public JoinTransport {
       : loop_(loop),
         security_(security),
         method_(method),
+        election_timeout_(Milliseconds(config.election_timeout_ms)),
         ipv6_(config.listen_peer_urls.front().host.find(':') != std::string::npos) {}
   // Drops the calls in progress. Blocks until the name lookups in progress have returned.
   ~SocketJoinTransport() override;
@@ -54,6 +55,7 @@ class SocketJoinTransport : public JoinTransport {
   EventLoop* const loop_;
   TransportSecurity* const security_;
   const PeerMethod method_;
+  const Duration election_timeout_;
   const bool ipv6_;
   // A thread for each concurrent exchange, so that a slow name does not delay the others.
   std::vector<std::unique_ptr<PosixExecutor>> resolvers_;

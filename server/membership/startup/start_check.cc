@@ -65,6 +65,19 @@ bool MayMove(const peerpb::JoinRequest& own, const raft::Configuration& configur
 
 std::string ReasonToWait(const peerpb::JoinRequest& request) {
   const MemberProcess& process = request.process();
+  if (process.superseded()) {
+    return fmt::format(
+        "this node has stopped serving and keeps its data, because a restore or recovery has "
+        "replaced its cluster {}; to use it in the new cluster, move its data directory away and "
+        "{}",
+        HexId(process.cluster_id()),
+        request.peer_urls().empty() ? "add it with conclavectl member add" : "restart it");
+  }
+  if (process.stranded()) {
+    return fmt::format(
+        "this read replica still serves the data of cluster {}; its log has the remedy",
+        HexId(process.cluster_id()));
+  }
   const std::string member = HexId(request.id());
   const std::string remedy = fmt::format(
       "to use it as a new node, empty its data directory; to make a separate cluster of its data, "

@@ -9,6 +9,7 @@
 #include "base/text.h"
 #include "fmt/format.h"
 #include "nlohmann/json.hpp"
+#include "raft/transport/network_wait.h"
 #include "raft/transport/tcp/peer_network.h"
 #include "server/bootstrap/data_dir.h"
 #include "server/config/join_flags.h"
@@ -72,7 +73,7 @@ JoinerOptions JoinerOptionsOf(const ServerConfig& config, FileSystem& fs, uint64
           .was_member = DataDir::HasRemovedCopy(fs, config),
           .has_backup = !config.bootstrap_from.empty(),
           .seed = seed,
-          .listen_first = kListenFirst,
+          .listen_first = NetworkWait(kListenFirst, Milliseconds(config.election_timeout_ms)),
           .zone = config.zone,
           .quota_bytes = static_cast<uint64_t>(std::max<int64_t>(QuotaBytesOf(config), 0)),
           .free_bytes = [&fs, directory = config.data_dir] {
@@ -96,6 +97,7 @@ class WaitingPorts {
     network.id = raft::NodeId(options.seed | 1);
     network.listen_urls = ToStrings(config.listen_peer_urls);
     network.security = options.peer_security;
+    network.election_timeout = std::max(Seconds(1), Milliseconds(config.election_timeout_ms));
     network.reuse_port = config.socket_reuse_port;
     network.log = [](std::string_view line) { Log(LogLevel::kDebug, line); };
     network.foreign_member = handlers.dialled;
@@ -182,6 +184,10 @@ absl::Status WaitUntilMayStart(const ServerConfig& config, MemberLocator& locato
   std::string logged;
   for (; !locator.may_start() && !locator.removed(); loop->RunTurn(kTurnMax)) {
     if (options.stop_wanted()) return absl::CancelledError("received a stop signal while waiting");
+    // A static member exits, as it does after its removal.
+    if (locator.superseded() && config.join.empty()) {
+      return absl::FailedPreconditionError(locator.Reason());
+    }
     if (locator.Reason() == logged) continue;
     logged = locator.Reason();
     Log(LogLevel::kWarn, "waiting to join a cluster", {{"reason", logged}});

@@ -219,14 +219,24 @@ def _restart_replica_if_lost(life: Life) -> None:
 
 
 def _delete_old_data_of_replica(life: Life) -> None:
-    """Deletes the copy of the old cluster's data, as the replica's log advises."""
+    """Deletes the copy of the old cluster's data, as doctor advises."""
     life.admin.wait_calm()
     life.admin.wait_members()
+    life.admin.expect_finding("history", life.fleet.replica)
     shutil.rmtree(pathlib.Path(life.fleet.replica.data_dir, "removed"))
 
 
+def _return_with_old_data(life: Life, lost: list[Machine]) -> None:
+    """The lost machines boot by themselves, and must not serve. The operator then stops them and discards their data."""
+    life.admin.start(*lost)
+    life.admin.until(lambda: all("has stopped serving" in machine.request("/readyz")[1] for machine in lost), "the old voters to stay out")
+    for machine in lost:
+        life.admin.stop(machine)
+        machine.discard_data()
+
+
 def recover(life: Life) -> None:
-    """All voters but one are lost for good, and the survivor lacks their last writes."""
+    """All voters but one are lost until after the recovery, and the survivor lacks their last writes."""
     admin, fleet = life.admin, life.fleet
     survivor = life.dice.pick(fleet.voters[:3])
     lost = [machine for machine in fleet.voters if machine is not survivor]
@@ -239,7 +249,6 @@ def recover(life: Life) -> None:
     admin.sleep(LOST_WORK_S)
     for machine in lost:
         admin.switch_off(machine)
-        machine.discard_data()
     life.rollbacks.append(Rollback(kept_until_s, life.trial.clock()))
     fleet.faults.heal()
     admin.expect_finding("quorum")
@@ -250,6 +259,7 @@ def recover(life: Life) -> None:
     admin.start(survivor)
     admin.wait_ready(survivor)
     life.after_rollback()
+    _return_with_old_data(life, lost)
     life.resume_faults()
     admin.start(*lost)
     _restart_replica_if_lost(life)
@@ -258,7 +268,7 @@ def recover(life: Life) -> None:
 
 
 def restore(life: Life) -> None:
-    """The cluster is restored from the archive to a time a few seconds earlier."""
+    """One machine is restored from the archive to a time a few seconds earlier, and the others return later."""
     admin, fleet = life.admin, life.fleet
     life.before_rollback()
     kept_until_s = life.trial.clock()
@@ -268,20 +278,26 @@ def restore(life: Life) -> None:
     life.archive.catch_up()
     for machine in fleet.voters:
         admin.stop(machine)
-        machine.discard_data()
     life.rollbacks.append(Rollback(kept_until_s, life.trial.clock(), undone_from_s))
     first, file = fleet.voters[0], pathlib.Path(fleet.directory, "backup.db")
     file.unlink(missing_ok=True)
     admin.must("backup", "restore", admin.archive, "--timeline=latest", f"--time=@{point}", f"--output={file}")
     _wait_for_old_leases(life)
     first.set_flag("--bootstrap-from", file)
-    first.set_flag("--bootstrap-member", first.node_name)
-    life.resume_faults()
-    admin.start(*fleet.voters)
-    _restart_replica_if_lost(life)
-    admin.repeat("status")
+    first.set_flag("--join", first.peer_url)
+    first.set_flag("--cluster-size", 1)
+    first.discard_data()
+    admin.start(first)
+    admin.wait_ready(first)
+    _return_with_old_data(life, fleet.voters[1:])
     first.set_flag("--bootstrap-from", None)
-    first.set_flag("--bootstrap-member", None)
+    fleet.set_voters(fleet.voters)
+    admin.restart(first)
+    life.resume_faults()
+    admin.repeat("cluster", "resize", str(len(fleet.voters)), via=[first])
+    admin.start(*fleet.voters[1:])
+    _restart_replica_if_lost(life)
+    admin.wait_members()
     admin.wait_calm()
     life.after_rollback()
     _delete_old_data_of_replica(life)

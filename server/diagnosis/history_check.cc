@@ -1,0 +1,41 @@
+// The check for data that belongs to another history than the cluster's.
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+
+#include "base/text.h"
+#include "server/diagnosis/checks.h"
+
+namespace conclave::server::diagnosis {
+
+Check HistoryCheck(const ClusterFacts& facts) {
+  const auto own = std::ranges::find(facts.members, facts.own_id, &MemberFacts::id);
+  const uint64_t id = own != facts.members.end() && own->vitals ? own->vitals->history_id() : 0;
+  Check check = Passed(
+      "history", id != 0 ? fmt::format("The cluster has the history ID {}.", HexId(id))
+                         : "The cluster gets a history ID when all members run 0.5.0 or later.");
+  for (const MemberFacts& member : facts.members) {
+    const auto rejects = [&member](const MemberFacts& other) {
+      return other.vitals && std::ranges::count(other.vitals->foreign_peers(), member.id) != 0;
+    };
+    if (std::ranges::any_of(facts.members, rejects)) {
+      AddFinding(
+          check, health::kDanger, member.name,
+          fmt::format("{} has the data of another history than {}, so they do not replicate. "
+                      "Members that had lost their data have probably formed an empty cluster.",
+                      member.name, facts.own_name),
+          "Stop all members, compare their data directories, and recover from the right one "
+          "with --bootstrap-from (docs/operations/backup.md).");
+    }
+    if (!member.vitals || member.vitals->kept_copies().empty()) continue;
+    AddFinding(check, health::kNotice, member.name,
+               fmt::format("{} keeps the data of an earlier cluster in {}.", member.name,
+                           fmt::join(member.vitals->kept_copies(), ", ")),
+               "It may have writes that this cluster lacks. If you do not need them, delete each "
+               "folder with `rm -r` on that machine. The member needs no restart.");
+  }
+  return NotCheckedOn(check, MembersWithoutVitals(facts));
+}
+
+}  // namespace conclave::server::diagnosis
