@@ -6,6 +6,7 @@ conclave_library(conclave_kv_common
 conclave_library(conclave_kvstore
   SOURCES
     alarms.cc apply_command.cc apply_tree.cc chain.cc judge_command.cc large_command.cc members.cc mvcc_store.cc restored_revision.cc
+    revision_clock.cc
     result_table.cc store_state.cc validate.cc
   DEPS conclave_kv_auth conclave_kv_common conclave_kv_engine conclave_kv_lease conclave_kv_mvcc conclave_kv_tree conclave_kv_watch)
 conclave_library(conclave_kv_oracle_rules

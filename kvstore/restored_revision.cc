@@ -1,8 +1,7 @@
 #include "kvstore/restored_revision.h"
 
-#include <fmt/format.h>
-
 #include <optional>
+#include <string>
 #include <string_view>
 
 #include "base/check.h"
@@ -18,21 +17,7 @@ namespace {
 // No hash covers this prefix, so members that different versions have restored still agree.
 constexpr std::string_view kRestoredRevisionKey = "n/restored";
 
-constexpr int64_t kYear2020Ms = 1'577'836'800'000;
-constexpr int64_t kYear2200Ms = 7'258'118'400'000;
-
 }  // namespace
-
-RaisedRevision RevisionAfterRestore(int64_t known, int64_t now_ms) {
-  const bool plausible = now_ms >= kYear2020Ms && now_ms < kYear2200Ms;
-  if (plausible && now_ms * 1000 > known) return {.revision = now_ms * 1000};
-  return {.revision = known + kRestoreRevisionStep,
-          .warning = fmt::format(
-              "cannot take the new revision from the clock, because {}; raised it by {} instead, "
-              "so another restore may issue the same revisions and fencing tokens",
-              plausible ? "the data's revision is higher" : "this machine's date is wrong",
-              kRestoreRevisionStep)};
-}
 
 void PutRestoredRevision(int64_t revision, WriteBatch& batch) {
   std::string value;

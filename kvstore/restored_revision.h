@@ -1,10 +1,9 @@
-// The revision at which a store continues after a restore or a recovery, and the store's record of
-// it. Locks and ZooKeeper sessions from before that revision may have ended in the history that was
-// lost. docs/internals/storage.md describes the record.
+// A store's record of the revision at which it continues after a restore or a recovery
+// (revision_clock.h). Locks and ZooKeeper sessions from before that revision may have ended in the
+// history that was lost. docs/internals/storage.md describes the record.
 #pragma once
 
 #include <cstdint>
-#include <string>
 
 #include "absl/status/status.h"
 #include "kvstore/engine/engine.h"
@@ -12,18 +11,8 @@
 
 namespace conclave::kv {
 
-// The distance to the known revisions if no clock can be used.
+// The distance to the known revisions if no clock can be used. No clock gives a lower revision.
 inline constexpr int64_t kRestoreRevisionStep = 1'000'000'000;
-
-struct RaisedRevision {
-  int64_t revision = 0;
-  std::string warning = {};  // empty unless a second restore may start at the same revision
-};
-
-// Returns a revision above `known` and above those that were lost: the Unix time in microseconds.
-// A cluster stays below that unless it averages a million revisions a second. The number is exact
-// in JavaScript. If the clock is wrong or not above `known`, adds kRestoreRevisionStep instead.
-RaisedRevision RevisionAfterRestore(int64_t known, int64_t now_ms);
 
 // Records that the history before `revision` may be incomplete.
 void PutRestoredRevision(int64_t revision, WriteBatch& batch);

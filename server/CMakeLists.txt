@@ -22,7 +22,7 @@ add_subdirectory(api)
 
 # What a member has on disk: opened by the server, made by a restore.
 conclave_library(conclave_storage
-  SOURCES offline_log.cc recovered_store.cc storage.cc
+  SOURCES offline_log.cc recovered_store.cc source_clock.cc storage.cc
   DEPS conclave_bootstrap conclave_config conclave_joiner conclave_kvstore conclave_net conclave_new_cluster conclave_raft_core
     conclave_raft_wal conclave_stages fmt::fmt)
 add_subdirectory(membership)

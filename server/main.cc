@@ -37,6 +37,7 @@
 #include "server/logging/log_session.h"
 #include "server/main_crash.h"
 #include "server/main_signals.h"
+#include "server/membership/startup/bootstrap_from.h"
 #include "server/membership/startup/data_marks.h"
 #include "server/membership/startup/join.h"
 #include "server/membership/startup/own_host.h"
@@ -46,6 +47,7 @@
 #include "server/security.h"
 #include "server/server.h"
 #include "server/server_options.h"
+#include "server/source_clock.h"
 #include "server/storage.h"
 #include "server/tls_vitals.h"
 
@@ -298,9 +300,13 @@ class MemberRun {
     // Before the server, so that they end after it, and after the storage that is flushed in the
     // background.
     const ServerThreads threads(&loop_);
+    const auto ready = [this, background = threads.lanes().executors.background] {
+      background->Post([this] { MarkSlowClock(file_system_, config_); });
+      NotifyReady();
+    };
     absl::StatusOr<std::unique_ptr<Server>> server = Server::Start(
         config_, threads.lanes(), &clock_, &storage, &security, &locator, seed_,
-        {.ready = [this] { NotifyReady(); },
+        {.ready = ready,
          .removed = [this] { Stop(config_.join.empty() ? Next::kExit : Next::kRejoin); },
          .disqualified = [this] { Stop(Next::kRestart); }});
     if (!server.ok()) return server.status();
@@ -375,6 +381,10 @@ int Main(const std::vector<std::string>& arguments) {
     std::fputs(parsed->print.c_str(), stdout);
     return 0;
   }
+  if (parsed->config.bootstrap_dry_run) {
+    const absl::Status status = PrintBootstrapSource(parsed->config, file_system);
+    return status.ok() ? 0 : Fail(status);
+  }
   if (absl::Status status = CheckNoDataLeftBehind(file_system, parsed->config, environment);
       !status.ok()) {
     return Fail(status);
@@ -397,6 +407,7 @@ int Main(const std::vector<std::string>& arguments) {
   if (absl::Status status = TakeDiscoveredMembers(file_system, parsed->config); !status.ok()) {
     return Fail(status);
   }
+  WarnIfBootstrapIgnored(parsed->config, file_system);
   ListenOnIpv6IfNeeded(parsed->config);
   return Serve(parsed->config, environment, signals);
 }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "kvstore/restored_revision.h"
 #include "raft/core/configuration.h"
 #include "server/offline_log.h"
 
@@ -38,11 +39,11 @@ absl::StatusOr<raft::LogStart> ApplyWholeLog(const raft::RecoveredState& log, kv
 
 absl::StatusOr<kv::RaisedRevision> RaiseRecoveredStore(MemberStorage& member,
                                                        const raft::WalOptions& wal,
-                                                       int64_t now_ms) {
+                                                       const kv::RestoreClock& clock) {
   const raft::RecoveredState& log = member.recovered.core;
   const absl::StatusOr<raft::LogStart> end = ApplyWholeLog(log, *member.store);
   if (!end.ok()) return end.status();
-  const kv::RaisedRevision raised = kv::RevisionAfterRestore(member.store->revision(), now_ms);
+  const kv::RaisedRevision raised = kv::RevisionAfterRestore(member.store->revision(), clock);
   member.store.reset();
   member.engine->Flush();
   if (absl::Status status = member.engine->CheckSpace(); !status.ok()) return status;

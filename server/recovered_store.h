@@ -2,10 +2,8 @@
 // Runs on the main thread, before the member starts.
 #pragma once
 
-#include <cstdint>
-
 #include "absl/status/statusor.h"
-#include "kvstore/restored_revision.h"
+#include "kvstore/revision_clock.h"
 #include "raft/wal/wal.h"
 #include "server/stages/member_storage.h"
 
@@ -19,6 +17,7 @@ absl::StatusOr<raft::LogStart> ApplyWholeLog(const raft::RecoveredState& log, kv
 // Closes the WAL, the store and the engine. Blocks, and can be repeated after a crash. Returns the
 // disk's errors, or DataLoss.
 absl::StatusOr<kv::RaisedRevision> RaiseRecoveredStore(MemberStorage& member,
-                                                       const raft::WalOptions& wal, int64_t now_ms);
+                                                       const raft::WalOptions& wal,
+                                                       const kv::RestoreClock& clock);
 
 }  // namespace conclave::server

@@ -19,6 +19,7 @@
 #include "server/membership/startup/new_cluster.h"
 #include "server/offline_log.h"
 #include "server/recovered_store.h"
+#include "server/source_clock.h"
 
 namespace conclave::server {
 
@@ -179,8 +180,9 @@ absl::Status RecoverCluster(FileSystem& fs, const ServerConfig& config, Executor
                             bool replaces, uint64_t seed, Storage& storage) {
   absl::Status status = LeaveOthers(fs, lane, "--recover", storage).status();
   if (!status.ok()) return status;
-  const absl::StatusOr<kv::RaisedRevision> raised = RaiseRecoveredStore(
-      storage.member, WalOptionsOf(*storage.data_dir), PosixClock().WallMilliseconds());
+  const absl::StatusOr<kv::RaisedRevision> raised =
+      RaiseRecoveredStore(storage.member, WalOptionsOf(*storage.data_dir),
+                          ClockOfSource(fs, config, config.data_dir + "/member"));
   if (!raised.ok()) return raised.status();
   if (!raised->warning.empty()) storage.notes.push_back("--recover: " + raised->warning);
   status = OpenLog(fs, lane, storage);

@@ -15,7 +15,10 @@ namespace conclave::ctl {
 
 struct BackupFlags {
   std::string to, interval = "10s", snapshot_every = "24h", keep = "7d", listen_metrics;
-  std::string timeline, revision, time, output, bump_revision;
+  std::string timeline, revision, time, output, bump_revision, revision_clock = "auto";
+  // Only for --bootstrap-from, so the help omits them.
+  std::string report;    // a file that takes the result and the warnings
+  bool dry_run = false;  // the archive gets no record of the restore
   std::string temp_dir, s3_endpoint, s3_region, s3_credentials_file, s3_ca_file;
   std::chrono::nanoseconds retry_for = {};
   std::array<std::string, 6> member;  // the values of kMemberFlags
@@ -54,6 +57,8 @@ struct BackupFlags {
           .Text("--bump-revision", bump_revision,
                 "add this to the revision; default: continue above all earlier revisions")
           ->type_name("INT");
+      flags.Text("--revision-clock", revision_clock,
+                 "auto, slow (for Lua clients) or microseconds");
       for (std::size_t i = 0; i < member.size(); ++i) {
         flags.Text(kMemberFlags[i][0], member[i], kMemberFlags[i][1]);
       }

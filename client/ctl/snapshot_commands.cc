@@ -88,7 +88,7 @@ class SnapshotRestore : public Command {
     std::string value = {};
     CLI::Option* option = nullptr;
   };
-  std::array<Setting, 7> settings_ = {{
+  std::array<Setting, 8> settings_ = {{
       {"--name", "name of the new member; default: default"},
       {"--data-dir", "data directory to create; default: <name>.etcd"},
       {"--wal-dir", "WAL directory, to keep the WAL on another disk"},
@@ -98,6 +98,7 @@ class SnapshotRestore : public Command {
        "this member's peer URLs, as in --initial-cluster; default: http://localhost:2380"},
       {"--revision-from-time",
        "keep fencing tokens rising: the output of `date +%s`, the same for all members"},
+      {"--revision-clock", "slow: --revision-from-time gives revisions that Lua clients can use"},
   }};
   CLI::Option* bump_ = nullptr;
   std::int64_t bump_revision_ = 0;

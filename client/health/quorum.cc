@@ -8,16 +8,10 @@
 namespace conclave::health {
 namespace {
 
-std::string LostQuorumRemedy(const Cluster& cluster) {
-  const std::string start =
-      "Start the stopped members with their existing data directories, or repair the network. "
-      "Only if they are lost for good, ";
-  if (!cluster.uses_join) return start + "see \"The quorum is lost\" in backup.md.";
-  return fmt::format(
-      "{}restart one survivor with {} describes. That can lose acknowledged writes.", start,
-      *cluster.uses_join ? "`--recover`, as \"The quorum is lost\" in backup.md"
-                         : "`--force-new-cluster`, as \"Force a new cluster\" in backup.md");
-}
+constexpr const char* kLostQuorumRemedy =
+    "Start the stopped members with their existing data directories, or repair the network. "
+    "Only if they are lost for good, restore a survivor's data with `--bootstrap-from`, as "
+    "\"Restore the cluster\" in backup.md describes. That can lose acknowledged writes.";
 
 }  // namespace
 
@@ -71,7 +65,7 @@ Check CheckQuorum(const Cluster& cluster) {
                     quorum.answering, Counted(quorum.voters, "voting member"), quorum.needed,
                     quorum.may_work_elsewhere ? "Either it is cut off, or the quorum is lost."
                                               : "The quorum is lost, so all writes fail."),
-        LostQuorumRemedy(cluster));
+        kLostQuorumRemedy);
   }
   return check;
 }

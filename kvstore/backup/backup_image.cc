@@ -131,7 +131,8 @@ std::string RevisionKeyOf(int64_t revision) {
 
 }  // namespace
 
-BackupImage::BackupImage(const StoreView& view) : pages_(PagesOf(view)), writer_(pages_) {}
+BackupImage::BackupImage(const StoreView& view, uint64_t cluster_id)
+    : cluster_id_(cluster_id), pages_(PagesOf(view)), writer_(pages_) {}
 
 absl::StatusOr<std::string> BackupImage::Read(const StoreView& view, size_t bytes) {
   size_t read = 0;
@@ -195,8 +196,9 @@ void BackupImage::AddSettings(const StoreView& view) {
   writer_.Add(kAuthRevisionKey, revision);
   writer_.EndBucket();
 
-  // Etcd removes at its start what this member has yet to.
   writer_.BeginBucket(kMetaBucket);
+  if (cluster_id_ != 0) writer_.Add(kSourceClusterKey, HexId(cluster_id_));
+  // Etcd removes at its start what this member has yet to.
   if (view.removed_revision > 0) {
     writer_.Add(kFinishedCompactionKey, RevisionKeyOf(view.removed_revision));
   }

@@ -18,8 +18,8 @@ namespace conclave::kv {
 
 class BackupImage {
  public:
-  // Looks through the leases, users and roles.
-  explicit BackupImage(const StoreView& view);
+  // Looks through the leases, users and roles. The image names its cluster unless the ID is 0.
+  explicit BackupImage(const StoreView& view, uint64_t cluster_id = 0);
 
   // Of the whole image, before anything of it is read. A multiple of 4096.
   uint64_t size() const { return pages_ * kBoltPageBytes; }
@@ -38,6 +38,7 @@ class BackupImage {
   absl::StatusOr<size_t> ReadEntries(const EngineReader& engine, size_t bytes);
   void AddSettings(const StoreView& view);
 
+  const uint64_t cluster_id_;
   const uint64_t pages_;
   BoltWriter writer_;
   size_t part_ = 0;       // of the engine's entries that is being read

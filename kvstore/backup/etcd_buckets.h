@@ -27,6 +27,9 @@ inline constexpr std::string_view kRoleBucket = "authRoles";  // name -> authpb.
 inline constexpr std::string_view kScheduledCompactionKey = "scheduledCompactRev";
 inline constexpr std::string_view kFinishedCompactionKey = "finishedCompactRev";
 inline constexpr std::string_view kStorageVersionKey = "storageVersion";  // since 3.6: "3.6.0"
+// Not in etcd: the ID of the cluster that the data is from, in hexadecimal. Only releases with the
+// slow clock (kvstore/revision_clock.h) write it.
+inline constexpr std::string_view kSourceClusterKey = "conclaveCluster";
 // In "auth": a byte, and eight.
 inline constexpr std::string_view kAuthEnabledKey = "authEnabled";
 inline constexpr std::string_view kAuthRevisionKey = "authRevision";

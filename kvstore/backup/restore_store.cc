@@ -45,7 +45,7 @@ class Restoration {
     if (status.ok()) status = TakeKeys();
     if (status.ok()) status = engine_.CheckSpace();
     if (!status.ok()) return status;
-    const int64_t bump = options_.now_ms ? BumpByClock(*options_.now_ms) : options_.bump_revision;
+    const int64_t bump = options_.clock ? BumpByClock(*options_.clock) : options_.bump_revision;
     if (builder_.revision() > kRestoredRevisionMax - bump) {
       return absl::InvalidArgumentError(
           fmt::format("--bump-revision: expected {} at most, because the snapshot has revision {}",
@@ -60,9 +60,10 @@ class Restoration {
   }
 
  private:
-  int64_t BumpByClock(int64_t now_ms) {
-    const RaisedRevision raised = RevisionAfterRestore(builder_.revision(), now_ms);
-    if (!raised.warning.empty()) result_.notes.push_back(raised.warning);
+  int64_t BumpByClock(RestoreClock clock) {
+    clock.source_knows_slow_clock = names_cluster_;
+    const RaisedRevision raised = RevisionAfterRestore(builder_.revision(), clock);
+    result_.warning = raised.warning;
     raised_to_ = raised.revision;
     return raised_to_ - builder_.revision();
   }
@@ -71,6 +72,7 @@ class Restoration {
     std::optional<int64_t> scheduled;
     std::optional<int64_t> finished;
     const auto take = [&](std::string_view key, std::string_view value) {
+      names_cluster_ |= key == kSourceClusterKey;
       const bool is_scheduled = key == kScheduledCompactionKey;
       if (!is_scheduled && key != kFinishedCompactionKey) return absl::OkStatus();
       const std::optional<RevisionKey> revision = ParseRevisionKey(value);
@@ -204,6 +206,7 @@ class Restoration {
   mvccpb::KeyValue record_;
   Revision last_change_;
   int64_t raised_to_ = 0;
+  bool names_cluster_ = false;
   RestoredStore result_;
 };
 

@@ -13,6 +13,7 @@
 #include "kvstore/backup/bolt_reader.h"
 #include "kvstore/engine/engine.h"
 #include "kvstore/proto/rpc.pb.h"
+#include "kvstore/revision_clock.h"
 #include "kvstore/store.h"
 
 namespace conclave::kv {
@@ -21,8 +22,9 @@ struct RestoreOptions {
   std::vector<etcdserverpb::Member> members;  // of the new cluster
   LogPosition position;                       // where its log begins
   int64_t bump_revision = 0;                  // as of StoreBuilder::Finish
-  // If set, RevisionAfterRestore replaces `bump_revision`.
-  std::optional<int64_t> now_ms = {};
+  // If set, RevisionAfterRestore replaces `bump_revision`. The snapshot decides
+  // `source_knows_slow_clock`.
+  std::optional<RestoreClock> clock = {};
 };
 
 struct RestoredStore {
@@ -32,6 +34,7 @@ struct RestoredStore {
   uint64_t users = 0;
   bool has_tree = false;           // ZooKeeper's
   std::vector<std::string> notes;  // of what was left behind, one line each
+  std::string warning;             // as in RaisedRevision
 };
 
 // The highest revision that a store may begin with: from there on it can count for ever.

@@ -208,7 +208,9 @@ class StoreSalvage {
   void Finish() {
     if (state_) builder_.Reach(state_->revision);
     const absl::StatusOr<bool> tree = builder_.EnableTree(0);
-    if (!tree.ok()) {
+    const std::string format = Row(kFormatKey);
+    // A store without a tree may have ordinary keys with its prefixes.
+    if (!tree.ok() && (format.ends_with(kFormatWithTree) || !remains_.Get(kFormatKey).certain)) {
       report_(fmt::format("the ZooKeeper tree, whose keys are saved as ordinary keys: {}",
                           MessageOf(tree.status())));
     }
@@ -223,7 +225,6 @@ class StoreSalvage {
     copy({"l", kAuthKey, kUserPrefix, kRolePrefix, kAlarmPrefix, kMemberPrefix, kRemovedPrefix,
           kRosterKey});
     if (HasRequestResults(remains_)) copy({"o", "q", kResultsKey});
-    const std::string format = Row(kFormatKey);
     const bool scoped =
         format.ends_with(kFormatWithUserScopes) || format.ends_with(kFormatWithTree);
     if (scoped && !tree.value_or(false)) out.Put(kFormatKey, kFormatWithUserScopes);

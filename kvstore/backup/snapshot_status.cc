@@ -68,4 +68,17 @@ absl::StatusOr<SnapshotStatus> ReadSnapshotStatus(BoltReader& reader) {
   return result;
 }
 
+absl::StatusOr<SnapshotSource> ReadSnapshotSource(BoltReader& reader) {
+  SnapshotSource source;
+  const auto take = [&source](std::string_view key, std::string_view value) {
+    if (key == kSourceClusterKey) source.cluster = value.substr(0, 2 * sizeof(uint64_t));
+    if (key == kScheduledCompactionKey) {
+      source.compact_revision = ParseRevisionKey(value).value_or(RevisionKey()).revision.main;
+    }
+    return absl::OkStatus();
+  };
+  if (absl::Status status = reader.ReadBucket(kMetaBucket, take); !status.ok()) return status;
+  return source;
+}
+
 }  // namespace conclave::kv

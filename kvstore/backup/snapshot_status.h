@@ -25,4 +25,12 @@ absl::Status CheckIsStore(const BoltReader& reader);
 // Errors: those of CheckIsStore and of the reader, and DataLoss if a change cannot be read.
 absl::StatusOr<SnapshotStatus> ReadSnapshotStatus(BoltReader& reader);
 
+struct SnapshotSource {
+  std::string cluster;  // see kSourceClusterKey; empty if the file has none
+  int64_t compact_revision = 0;
+};
+
+// Reads the bucket "meta". Returns the reader's errors.
+absl::StatusOr<SnapshotSource> ReadSnapshotSource(BoltReader& reader);
+
 }  // namespace conclave::kv

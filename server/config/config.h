@@ -70,6 +70,11 @@ struct ServerConfig {
   std::string advertise_host;
   std::string bootstrap_member;  // empty: the first of `join`
   std::string bootstrap_from;
+  std::string bootstrap_time;
+  int64_t bootstrap_revision = 0;  // 0: the newest
+  std::string bootstrap_wal_dir;
+  bool bootstrap_dry_run = false;
+  std::string revision_clock = "auto";  // kvstore/revision_clock.h
   bool join_insecure = false;
   std::string zone;
   Duration replace_after = Seconds(600);  // 0: never

@@ -48,8 +48,37 @@ constexpr Flag kJoinFlags[] = {
     {.name = "bootstrap-from",
      .group = FlagGroup::kClustering,
      .target = &ServerConfig::bootstrap_from,
-     .help = "Snapshot file, or backup folder or URL, from which a new cluster gets its data.",
+     .help = "Snapshot file, backup archive or stopped member's data directory from which a new "
+             "cluster gets its data.",
      .differs = kNotInEtcd},
+    {.name = "bootstrap-time",
+     .group = FlagGroup::kClustering,
+     .target = &ServerConfig::bootstrap_time,
+     .help = "Restore the archive of --bootstrap-from to this time. Default: the newest state.",
+     .differs = kNotInEtcd},
+    {.name = "bootstrap-revision",
+     .group = FlagGroup::kClustering,
+     .target = &ServerConfig::bootstrap_revision,
+     .help = "Restore the archive of --bootstrap-from to this revision. 0: the newest.",
+     .differs = kNotInEtcd,
+     .min = 0},
+    {.name = "bootstrap-wal-dir",
+     .group = FlagGroup::kClustering,
+     .target = &ServerConfig::bootstrap_wal_dir,
+     .help = "WAL of the data directory in --bootstrap-from, if its member used --wal-dir.",
+     .differs = kNotInEtcd},
+    {.name = "bootstrap-dry-run",
+     .group = FlagGroup::kClustering,
+     .target = &ServerConfig::bootstrap_dry_run,
+     .help = "Check the source in --bootstrap-from, print what it holds, and exit.",
+     .differs = kNotInEtcd},
+    {.name = "revision-clock",
+     .group = FlagGroup::kClustering,
+     .target = &ServerConfig::revision_clock,
+     .help = "Revisions after a restore: slow (fit for Lua clients), microseconds, or auto (slow "
+             "if fencing tokens allow).",
+     .differs = kNotInEtcd,
+     .choices = "auto|slow|microseconds"},
     {.name = "join-insecure",
      .group = FlagGroup::kClustering,
      .target = &ServerConfig::join_insecure,
@@ -156,10 +185,26 @@ void CompleteUrls(Url own, bool listen_given, std::vector<Url>& listen, bool adv
   listen = {own};
 }
 
+absl::Status CheckBootstrapFlags(const ServerConfig& config) {
+  const bool has_time = !config.bootstrap_time.empty();
+  if (has_time && config.bootstrap_revision != 0) {
+    return BadFlag("bootstrap-time", "expected either this flag or --bootstrap-revision");
+  }
+  if (config.bootstrap_from.empty() &&
+      (has_time || config.bootstrap_revision != 0 || !config.bootstrap_wal_dir.empty() ||
+       config.bootstrap_dry_run)) {
+    return BadFlag("bootstrap-from",
+                   "expected a source, because --bootstrap-time, --bootstrap-revision, "
+                   "--bootstrap-wal-dir or --bootstrap-dry-run is set");
+  }
+  return absl::OkStatus();
+}
+
 absl::Status CheckWithoutJoin(const ServerConfig& config) {
   const ServerConfig defaults;
   for (const Flag& flag : kJoinFlags) {
-    if (flag.name != "recover" && FlagText(flag, config) != FlagText(flag, defaults)) {
+    if (flag.name == "recover" || flag.name == "revision-clock") continue;
+    if (FlagText(flag, config) != FlagText(flag, defaults)) {
       return BadFlag(flag.name, "expected --join as well, without which this flag has no effect");
     }
   }
@@ -256,6 +301,8 @@ absl::StatusOr<std::vector<Url>> JoinUrlsOf(const ServerConfig& config) {
 
 absl::Status CompleteJoinFlags(ServerConfig& config, const OwnHostFinder& own_host) {
   if (absl::Status status = CompleteRecover(config); !status.ok()) return status;
+  if (absl::Status status = CheckBootstrapFlags(config); !status.ok()) return status;
+  if (config.bootstrap_dry_run) return absl::OkStatus();
   if (config.join.empty()) return CheckWithoutJoin(config);
   if (absl::Status status = CheckWithJoin(config); !status.ok()) return status;
   const absl::StatusOr<std::vector<Url>> join = JoinUrlsOf(config);

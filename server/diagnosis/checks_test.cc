@@ -300,11 +300,11 @@ TEST(DiagnosisTest, AFollowerThatReachesOnlyTheLeaderUsesTheLeadersConnections) 
   EXPECT_EQ(Diagnose(facts).health(), Reported::UNAVAILABLE);
 }
 
-TEST(DiagnosisTest, TheRemedyForALostQuorumNamesTheFlagThatTheMemberAccepts) {
+TEST(DiagnosisTest, TheRemedyForALostQuorumIsTheSameForEveryCluster) {
   ClusterFacts facts = WithLeaders("0--");
-  EXPECT_THAT(CheckOf(facts, "quorum").findings(0).remedy(), HasSubstr("--force-new-cluster"));
+  EXPECT_THAT(CheckOf(facts, "quorum").findings(0).remedy(), HasSubstr("--bootstrap-from"));
   facts.members[0].vitals->set_uses_join(true);
-  EXPECT_THAT(CheckOf(facts, "quorum").findings(0).remedy(), HasSubstr("--recover"));
+  EXPECT_THAT(CheckOf(facts, "quorum").findings(0).remedy(), HasSubstr("--bootstrap-from"));
 }
 
 TEST(DiagnosisTest, ABlockedNodeIsReportedOnceAndIsNoSpare) {

@@ -42,8 +42,8 @@ class SnapshotReply : public PacedAnswer {
   SnapshotReply(const ApiContext& context, CallRef call, std::unique_ptr<Place> place)
       : PacedAnswer(context, std::move(call)),
         place_(std::move(place)),
-        stream_(std::make_shared<SnapshotStream>(WithoutPatch(context.options->reported_version))) {
-  }
+        stream_(std::make_shared<SnapshotStream>(WithoutPatch(context.options->reported_version),
+                                                 context.node->options().cluster_id)) {}
 
   // A piece as it is made, as it is sent, and in the call's queue.
   static uint64_t MemoryFor(const SnapshotOptions& options) { return 8 * options.piece_bytes; }

@@ -72,7 +72,7 @@ TEST_F(SnapshotServiceTest, IsOfOneRevisionWhateverHappensMeanwhile) {
   call->UnblockOutput();
   const kv::WalkedImage image = Finish(*call);
   EXPECT_EQ(image.buckets.at("key").size(), 3000u);
-  EXPECT_TRUE(image.buckets.at("meta").empty());
+  for (const auto& [key, value] : image.buckets.at("meta")) EXPECT_EQ(key, "conclaveCluster");
 }
 
 // The last member of a lost cluster can be saved.

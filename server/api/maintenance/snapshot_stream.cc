@@ -50,7 +50,7 @@ std::string Sha256::Finish() {
 absl::StatusOr<SnapshotStream::Piece> SnapshotStream::Next(const kv::StoreView& view,
                                                            size_t bytes) {
   if (!image_) {
-    image_.emplace(view);
+    image_.emplace(view, cluster_id_);
     remaining_ = image_->size();
   }
   const absl::StatusOr<std::string> written = image_->Read(view, bytes);

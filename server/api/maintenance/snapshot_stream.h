@@ -34,7 +34,8 @@ class Sha256 {
 class SnapshotStream {
  public:
   // `version` is the storage version that every message names, such as "3.6.0".
-  explicit SnapshotStream(std::string version) : version_(std::move(version)) {}
+  SnapshotStream(std::string version, uint64_t cluster_id)
+      : version_(std::move(version)), cluster_id_(cluster_id) {}
 
   struct Piece {
     std::vector<std::string> messages;  // SnapshotResponses as bytes; maybe none
@@ -45,6 +46,7 @@ class SnapshotStream {
 
  private:
   const std::string version_;
+  const uint64_t cluster_id_;
   std::optional<kv::BackupImage> image_;
   uint64_t remaining_ = 0;  // of the image
   Sha256 digest_;

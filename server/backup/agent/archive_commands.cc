@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <fstream>
 #include <nlohmann/json.hpp>
 #include <optional>
 #include <system_error>
@@ -152,30 +153,49 @@ struct RestoredFile {
   int64_t final_revision = 0;
 };
 
-int64_t AutomaticRevision(ObjectStore& store, const std::vector<Timeline>& timelines,
-                          const RestoreSubject& subject) {
+// Prints a line, or leaves it for the server to log.
+void ReportLine(const Invocation& invocation, const std::string& line) {
+  const std::string& path = invocation.flags.report;
+  if (path.empty() || !(std::ofstream(path, std::ios::app) << line << '\n' << std::flush))
+    PrintLine(line);
+}
+
+kv::RevisionClock RevisionClockFlag(const ctl::BackupFlags& flags) {
+  const std::optional<kv::RevisionClock> rule = kv::ParseRevisionClock(flags.revision_clock);
+  if (rule) return *rule;
+  throw ctl::Failure(ctl::kBadArguments, "--revision-clock: expected auto, slow or microseconds");
+}
+
+int64_t AutomaticRevision(const Invocation& invocation, ObjectStore& store,
+                          const std::vector<Timeline>& timelines, const RestoreSubject& subject,
+                          Replay& replay) {
+  const kv::RestoreClock clock{.now_ms = absl::ToUnixMillis(absl::Now()),
+                               .rule = RevisionClockFlag(invocation.flags),
+                               .source_knows_slow_clock = replay.knows_slow_clock()};
+  if (clock.rule == kv::RevisionClock::kSlow) replay.AssumeSlowClock();
   const kv::RaisedRevision raised =
-      Require(ChooseRestoredRevision(store, timelines, subject, absl::ToUnixMillis(absl::Now())));
-  if (!raised.warning.empty()) PrintLine("Warning: " + raised.warning);
+      Require(ChooseRestoredRevision(store, timelines, subject, clock));
+  if (!raised.warning.empty()) ReportLine(invocation, "Warning: " + raised.warning);
   if (!subject.member.empty()) {
     PrintLine(
         "Warning: with --data-dir, several members take their revision from the archive and not "
         "from the clock, so fencing tokens can go down if you also restore or recover in another "
-        "way; to avoid that, use --output, and then `snapshot restore --revision-from-time`");
+        "way; to avoid that, start the new cluster with --bootstrap-from");
   }
   return raised.revision;
 }
 
 // A read-only archive must still be restorable, so an error is only a warning.
 void RecordInArchive(const Invocation& invocation, const RestoredFile& file) {
-  if (file.final_revision == file.subject.revision) return;
+  if (file.final_revision == file.subject.revision || invocation.flags.dry_run) return;
   const auto store = invocation.OpenStore(/*create=*/false, invocation.stopping);
   const absl::Status status = RecordRestore(*store, file.subject, file.final_revision);
   if (status.ok()) return;
-  PrintLine(fmt::format(
-      "Warning: cannot record this restore in the archive: {}; to start above this one, a later "
-      "restore of several members must use --output or --bootstrap-from",
-      MessageOf(status)));
+  ReportLine(invocation,
+             fmt::format("Warning: cannot record this restore in the archive: {}; to start above "
+                         "this one, a later "
+                         "restore of several members must use --output or --bootstrap-from",
+                         MessageOf(status)));
 }
 
 // Writes the snapshot file of the restore point.
@@ -196,8 +216,6 @@ RestoredFile RestoreToFile(const Invocation& invocation, const Workspace& worksp
     subject.cluster_size = member->initial_cluster.size();
     subject.token = member->initial_cluster_token;
   }
-  const int64_t final_revision =
-      bump ? point.revision + *bump : AutomaticRevision(*store, timelines, subject);
   ctl::SnapshotFile file(path);
   auto replay = Replay::Open(*store, timeline, workspace, point.snapshot);
   const absl::Status status =
@@ -211,8 +229,11 @@ RestoredFile RestoreToFile(const Invocation& invocation, const Workspace& worksp
         "`conclavectl backup list` then shows what the rest can restore.");
   }
   Require(status);
+  const int64_t final_revision =
+      bump ? point.revision + *bump
+           : AutomaticRevision(invocation, *store, timelines, subject, **replay);
   for (const std::string& line : (*replay)->warnings()) {
-    PrintLine(fmt::format("Warning: {}, but this restore does not need it", line));
+    ReportLine(invocation, fmt::format("Warning: {}, but this restore does not need it", line));
   }
   const auto write = [&file](std::string_view bytes) {
     file.Write(bytes);
@@ -220,15 +241,18 @@ RestoredFile RestoreToFile(const Invocation& invocation, const Workspace& worksp
   };
   const RestoredCounts counts = Require((*replay)->Write(final_revision, write));
   file.Finish();
-  if (!point.warning.empty()) PrintLine(fmt::format("Warning: {}", point.warning));
+  if (!point.warning.empty()) ReportLine(invocation, "Warning: " + point.warning);
   if (counts.users > 0) {
-    PrintLine("Warning: users have the passwords and permissions that they had at that revision");
+    ReportLine(invocation,
+               "Warning: users have the passwords and permissions that they had at that revision");
   }
+  const int64_t as_of_ms =
+      target.revision || target.time_ms ? point.marked_ms : timeline.LastTime();
   const std::string content = fmt::format(
       "revision {} of {}{}: {} keys, {} leases, {} users; the store continues at revision {}",
       point.revision, timeline.name(),
-      point.marked_ms == 0 ? "" : fmt::format(" as of {}", TimeText(point.marked_ms)), counts.keys,
-      counts.leases, counts.users, final_revision);
+      as_of_ms == 0 ? "" : fmt::format(" as of {}", TimeText(as_of_ms)), counts.keys, counts.leases,
+      counts.users, final_revision);
   return {content, subject, final_revision};
 }
 
@@ -281,6 +305,11 @@ int RestoreArchive(const Invocation& invocation) {
   const std::optional<int64_t> bump = RevisionFlag("--bump-revision", flags.bump_revision, 0);
   PosixFileSystem fs;
   const std::optional<server::ServerConfig> member = MemberToRestore(flags, fs);
+  if (RevisionClockFlag(flags) != kv::RevisionClock::kAuto &&
+      (bump || (member && member->initial_cluster.size() > 1))) {
+    throw ctl::Failure(ctl::kBadArguments,
+                       "--revision-clock has no effect with --bump-revision or several members");
+  }
   const Workspace workspace =
       invocation.MakeWorkspace(PrintLine, FolderNear(member ? member->data_dir : flags.output));
   if (!member) {
@@ -288,7 +317,11 @@ int RestoreArchive(const Invocation& invocation) {
     const RestoredFile file =
         RestoreToFile(invocation, workspace, member, target, bump, flags.output);
     RecordInArchive(invocation, file);
-    fmt::print("Wrote {} with {}\n", flags.output, file.content);
+    if (flags.report.empty()) {
+      fmt::print("Wrote {} with {}\n", flags.output, file.content);
+    } else {
+      ReportLine(invocation, "Archive: " + file.content);
+    }
     return ctl::kDone;
   }
   const auto folder = Require(ScratchFolder::Create(workspace.temporary_directory));

@@ -87,6 +87,10 @@ int RunCommand(const std::string& command, const std::vector<std::string>& argum
   app.set_help_flag();
   ctl::Flags flags(app);
   invocation.flags.Add(command, flags);
+  if (command == "restore") {
+    flags.Text("--bootstrap-report", invocation.flags.report, "");
+    flags.Switch("--bootstrap-dry-run", invocation.flags.dry_run, "");
+  }
   ctl::AddGlobalFlags(app, invocation.options);
   const ctl::Words words = ctl::ParseFlags(app, arguments);
   // A script's unset variable must not silently select the newest revision.

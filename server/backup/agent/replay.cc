@@ -10,6 +10,7 @@
 #include "absl/strings/escaping.h"
 #include "base/text.h"
 #include "kvstore/backup/etcd_buckets.h"
+#include "kvstore/backup/snapshot_status.h"
 #include "kvstore/engine/leveldb_engine.h"
 #include "kvstore/proto/lease.pb.h"
 #include "server/backup/agent/segment_reader.h"
@@ -120,6 +121,9 @@ absl::Status Replay::Load(kv::BoltReader& snapshot) {
   absl::StatusOr<conclavepb::BackupAuth> auth = ReadAuth(snapshot);
   if (!auth.ok()) return auth.status();
   auth_ = *std::move(auth);
+  const absl::StatusOr<kv::SnapshotSource> source = kv::ReadSnapshotSource(snapshot);
+  if (!source.ok()) return source.status();
+  knows_slow_clock_ = !source->cluster.empty();
   const auto take_lease = [this](std::string_view, std::string_view value) {
     leasepb::Lease lease;
     if (!ParseBytes(value, lease)) return absl::DataLossError("unreadable lease");
@@ -325,6 +329,7 @@ absl::StatusOr<RestoredCounts> Replay::Write(int64_t final_revision, ByteSink si
   SnapshotOutline outline;
   outline.revision = final_revision;
   outline.auth = auth_;
+  if (knows_slow_clock_) outline.cluster_id = timeline_.cluster_id;
   RestoredCounts counts;
   if (absl::Status s = SortByRevision(outline, counts); !s.ok()) return s;
   counts.leases = outline.lease_ttls.size();

@@ -52,6 +52,10 @@ class Replay {
   // replay's. Leases without keys are left out, because they may have been revoked.
   absl::StatusOr<RestoredCounts> Write(int64_t final_revision, ByteSink sink);
 
+  // Returns true if the snapshot is from a release with the slow clock (kvstore/revision_clock.h).
+  bool knows_slow_clock() const { return knows_slow_clock_; }
+  // Makes Write mark its file as if it were.
+  void AssumeSlowClock() { knows_slow_clock_ = true; }
   // Returns a line for each missing segment that Advance did not need.
   const std::vector<std::string>& warnings() const { return warnings_; }
 
@@ -83,6 +87,7 @@ class Replay {
   std::set<int64_t> unresolved_leases_;
   conclavepb::BackupAuth auth_;
   uint64_t marked_auth_version_ = 0;
+  bool knows_slow_clock_ = false;
   std::vector<std::string> warnings_;
 };
 

@@ -39,18 +39,27 @@ int64_t RevisionOfRestoreRecord(std::string_view key) {
 absl::StatusOr<kv::RaisedRevision> ChooseRestoredRevision(ObjectStore& store,
                                                           const std::vector<Timeline>& timelines,
                                                           const RestoreSubject& subject,
-                                                          int64_t now_ms) {
+                                                          kv::RestoreClock clock) {
+  // --revision-clock=slow gives up the fencing tokens of other restores in microseconds.
+  const bool only_short =
+      clock.rule == kv::RevisionClock::kSlow && subject.revision < kv::kFirstLongRevision;
+  const auto counted = [only_short](int64_t revision) {
+    return only_short && revision >= kv::kFirstLongRevision ? 0 : revision;
+  };
   int64_t latest = 0;
   std::vector<std::string> records;
   const absl::Status listed = store.List([&](std::string_view key, uint64_t) {
-    const int64_t revision = RevisionOfRestoreRecord(key);
+    const int64_t revision = counted(RevisionOfRestoreRecord(key));
     if (revision > 0) records.emplace_back(key);
     latest = std::max(latest, revision);
   });
   if (!listed.ok()) return listed;
-  int64_t known = latest;
-  for (const Timeline& timeline : timelines) known = std::max(known, timeline.LastRevision());
-  if (subject.member.empty()) return kv::RevisionAfterRestore(known, now_ms);
+  int64_t known = std::max(latest, subject.revision);
+  for (const Timeline& timeline : timelines) {
+    known = std::max(known, counted(timeline.LastRevision()));
+    clock.source_ms = std::max(clock.source_ms, timeline.LastTime());
+  }
+  if (subject.member.empty()) return kv::RevisionAfterRestore(known, clock);
 
   const std::string prefix = RestoreRecordPrefix(subject, latest);
   std::erase_if(records, [&](const std::string& key) { return !key.starts_with(prefix); });

@@ -9,6 +9,7 @@
 
 #include "absl/status/statusor.h"
 #include "kvstore/restored_revision.h"
+#include "kvstore/revision_clock.h"
 #include "server/backup/agent/catalog.h"
 #include "server/backup/agent/object_store.h"
 
@@ -30,7 +31,7 @@ struct RestoreSubject {
 absl::StatusOr<kv::RaisedRevision> ChooseRestoredRevision(ObjectStore& store,
                                                           const std::vector<Timeline>& timelines,
                                                           const RestoreSubject& subject,
-                                                          int64_t now_ms);
+                                                          kv::RestoreClock clock);
 
 // Records that the restored store continues at `revision`. Returns the errors of Put.
 absl::Status RecordRestore(ObjectStore& store, const RestoreSubject& subject, int64_t revision);

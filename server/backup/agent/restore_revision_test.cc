@@ -18,7 +18,7 @@ std::string RestoresOf(std::string_view members) {
                                  .revision = member < 'a' ? 6 : 5,
                                  .member = std::string(1, member),
                                  .cluster_size = 3};
-    const auto raised = ChooseRestoredRevision(store, {}, subject, 0);
+    const auto raised = ChooseRestoredRevision(store, {}, subject, {});
     if (!raised.ok()) {
       EXPECT_THAT(raised.status().ToString(), ::testing::HasSubstr("--bump-revision="));
       results += "?";

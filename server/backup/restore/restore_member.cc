@@ -59,7 +59,7 @@ absl::StatusOr<kv::RestoredStore> Fill(FileSystem& fs, const DataDir& data_dir,
                       .term = kFirstTerm.value(),
                       .configuration = raft::EncodeConfiguration(InitialConfiguration(identity))};
   options.bump_revision = request.bump_revision;
-  options.now_ms = request.now_ms;
+  options.clock = request.clock;
   absl::StatusOr<kv::RestoredStore> restored = FillEngine(fs, data_dir, snapshot, options);
   if (!restored.ok()) return restored;
   if (absl::Status status = MakeLog(fs, data_dir); !status.ok()) return status;
@@ -83,9 +83,9 @@ absl::StatusOr<kv::RestoredStore> RestoreMember(FileSystem& fs, const ServerConf
                                                           NearestDirectory(fs, config.data_dir));
   if (!image.ok()) return image.status();
   // Members that start from different states must not form a cluster.
-  const std::string origin = request.now_ms
-                                 ? fmt::format("{}@{}", image->digest, *request.now_ms)
-                                 : fmt::format("{}+{}", image->digest, request.bump_revision);
+  std::string origin = request.clock ? fmt::format("{}@{}", image->digest, request.clock->now_ms)
+                                     : fmt::format("{}+{}", image->digest, request.bump_revision);
+  if (request.clock && request.clock->rule == kv::RevisionClock::kSlow) origin += " slow";
   absl::StatusOr<std::unique_ptr<DataDir>> data_dir =
       request.identity ? DataDir::StartRestore(fs, config, *request.identity)
                        : DataDir::StartRestore(fs, config, origin);

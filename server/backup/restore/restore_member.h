@@ -23,7 +23,7 @@ struct RestoreRequest {
   DigestCheck digest = DigestCheck::kRequired;
   int64_t bump_revision = 0;  // with it, all revisions of the snapshot count as compacted
   std::optional<Identity> identity = {};  // of the new member, instead of the one the flags give
-  std::optional<int64_t> now_ms = {};     // as in RestoreOptions; the same for all members
+  std::optional<kv::RestoreClock> clock = {};  // as in RestoreOptions; the same for all members
 };
 
 // `config` is completed; what counts of it are the names of member, cluster and directories. Errors

@@ -179,17 +179,50 @@ TEST_F(RestoreMemberTest, AnInterruptedRestoreIsDoneAgain) {
 
 constexpr int64_t kRestoreTimeMs = 1'800'000'000'000;
 
-TEST(RevisionAfterRestoreTest, UsesTheClockOnlyIfItIsPlausibleAndAhead) {
-  const kv::RaisedRevision first = kv::RevisionAfterRestore(4, kRestoreTimeMs);
-  EXPECT_EQ(first.revision, kRestoreTimeMs * 1000);
-  EXPECT_EQ(first.warning, "");
-  EXPECT_EQ(kv::RevisionAfterRestore(first.revision + 9, kRestoreTimeMs + 1).revision,
-            first.revision + 1000);
-  const std::pair<int64_t, int64_t> unusable[] = {
-      {4, 60'000}, {4, (int64_t{1} << 53) / 1000}, {first.revision, kRestoreTimeMs}};
-  for (const auto& [known, now_ms] : unusable) {
-    const kv::RaisedRevision raised = kv::RevisionAfterRestore(known, now_ms);
-    EXPECT_EQ(raised.revision, known + kv::kRestoreRevisionStep);
+constexpr int64_t kHourMs = 3'600'000;
+
+kv::RaisedRevision RaisedAt(int64_t known, int64_t now_ms, int64_t source_ms = 0) {
+  return kv::RevisionAfterRestore(
+      known, {.now_ms = now_ms, .source_ms = source_ms, .source_knows_slow_clock = true});
+}
+
+TEST(RevisionAfterRestoreTest, StaysShortForDecadesAndAboveLostWrites) {
+  constexpr int64_t kYear2056Ms = 2'713'910'400'000;
+  for (const int64_t now_ms : {kRestoreTimeMs, kYear2056Ms}) {
+    const kv::RaisedRevision first = RaisedAt(4, now_ms);
+    EXPECT_GT(first.revision, kv::kRestoreRevisionStep);
+    EXPECT_LT(first.revision, kv::kFirstLongRevision);
+    EXPECT_EQ(first.warning, "");
+    for (const int64_t known : {int64_t{4}, first.revision + 9}) {
+      EXPECT_EQ(RaisedAt(known, now_ms + 1000).revision, first.revision + 100'000);
+    }
+  }
+}
+
+TEST(RevisionAfterRestoreTest, KeepsMicrosecondsWhereTokensCouldFall) {
+  const int64_t microseconds = kRestoreTimeMs * 1000;
+  const kv::RestoreClock slow{.now_ms = kRestoreTimeMs, .rule = kv::RevisionClock::kSlow};
+  for (const kv::RaisedRevision& raised : {kv::RevisionAfterRestore(4, {.now_ms = kRestoreTimeMs}),
+                                           RaisedAt(microseconds - 1, kRestoreTimeMs),
+                                           RaisedAt(kv::kFirstLongRevision / 2, kRestoreTimeMs),
+                                           kv::RevisionAfterRestore(microseconds - 1, slow)}) {
+    EXPECT_EQ(raised.revision, microseconds);
+    EXPECT_THAT(raised.warning, HasSubstr("16 digits"));
+  }
+  EXPECT_EQ(kv::RevisionAfterRestore(4, slow).revision, RaisedAt(4, kRestoreTimeMs).revision);
+}
+
+TEST(RevisionAfterRestoreTest, PrefersEvidenceToAWrongClock) {
+  const int64_t right = RaisedAt(4, kRestoreTimeMs).revision;
+  const std::pair<kv::RaisedRevision, int64_t> cases[] = {
+      {RaisedAt(4, 60'000), 4},
+      {RaisedAt(4, (int64_t{1} << 53) / 1000), 4},
+      {RaisedAt(4, 60'000, kRestoreTimeMs), right},
+      {RaisedAt(4, kRestoreTimeMs - kHourMs, kRestoreTimeMs), right},
+      {RaisedAt(right, kRestoreTimeMs - 8 * kHourMs), right},
+      {RaisedAt(kRestoreTimeMs * 1000, kRestoreTimeMs), kRestoreTimeMs * 1000}};
+  for (const auto& [raised, evidence] : cases) {
+    EXPECT_EQ(raised.revision, evidence + kv::kRestoreRevisionStep);
     EXPECT_THAT(raised.warning, HasSubstr("may issue the same revisions"));
   }
 }
@@ -198,7 +231,10 @@ TEST(RevisionAfterRestoreTest, UsesTheClockOnlyIfItIsPlausibleAndAhead) {
 TEST_F(RestoreMemberTest, TheRecordOfARestoreChangesNoHash) {
   const int64_t revision = kRestoreTimeMs * 1000;
   const std::string saved = home_ + "/saved";
-  ASSERT_TRUE(RestoreMember(fs_, Config("m1"), {.snapshot = saved, .now_ms = kRestoreTimeMs}).ok());
+  ASSERT_TRUE(
+      RestoreMember(fs_, Config("m1"),
+                    {.snapshot = saved, .clock = kv::RestoreClock{.now_ms = kRestoreTimeMs}})
+          .ok());
   ASSERT_TRUE(
       RestoreMember(fs_, Config("m2"), {.snapshot = saved, .bump_revision = revision - 4}).ok());
   Storage with = Open(Config("m1")).value();
@@ -217,7 +253,7 @@ TEST_F(RestoreMemberTest, AnInterruptedRecoveryIsRepeated) {
   Storage interrupted = Open(Config("m2", {"--force-new-cluster"})).value();
   const Identity old = interrupted.data_dir->identity();
   const auto first =
-      RaiseRecoveredStore(interrupted.member, WalOptionsOf(*interrupted.data_dir), 0);
+      RaiseRecoveredStore(interrupted.member, WalOptionsOf(*interrupted.data_dir), {});
   ASSERT_TRUE(first.ok()) << first.status();
   interrupted.data_dir.reset();
 

@@ -3,19 +3,24 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <filesystem>
 #include <future>
 #include <memory>
 #include <optional>
+#include <system_error>
 #include <utility>
 #include <vector>
 
 #include "base/posix_executor.h"
+#include "base/posix_read_lock.h"
 #include "base/text.h"
 #include "kvstore/engine/leveldb_engine.h"
+#include "raft/wal/log_scan.h"
 #include "server/backup/restore/salvaged_snapshot.h"
 #include "server/bootstrap/identity.h"
 #include "server/offline_log.h"
 #include "server/recovered_store.h"
+#include "server/source_clock.h"
 #include "server/storage.h"
 
 namespace conclave::server {
@@ -47,15 +52,36 @@ absl::Status CopySegments(FileSystem& fs, const std::string& from, const std::st
   return status;
 }
 
+// Returns the IDs in the WAL's headers, which replace a corrupt identity.json.
+absl::StatusOr<Identity> IdentityInWal(FileSystem& fs, const std::string& wal) {
+  for (const std::string& name : fs.List(wal).value_or(std::vector<std::string>())) {
+    const auto header = raft::ReadSegmentHeader(ReadFile(fs, wal + "/" + name).value_or(""));
+    if (!header) continue;
+    return Identity{.cluster_id = header->id.cluster_id,
+                    .member_id = header->id.member,
+                    .name = {},
+                    .members = {}};
+  }
+  return absl::DataLossError("neither identity.json nor a segment's header is readable");
+}
+
+// The separate WAL of the kept copy DATA/NAME is in WAL_DIR/.NAME.
+std::string WalFolderOf(FileSystem& fs, const std::string& member, const std::string& given) {
+  if (given.empty()) return member + "/wal";
+  const std::string kept = given + "/." + std::filesystem::path(member).filename().string();
+  return fs.Exists(kept) ? kept : given;
+}
+
 // Opens a copy, because opening a WAL repairs it.
-absl::StatusOr<MemberLog> ReadMemberLog(FileSystem& fs, const SalvageOptions& options,
-                                        const std::string& copy) {
-  const std::string member = options.data_directory + "/member";
+absl::StatusOr<MemberLog> ReadMemberLog(FileSystem& fs, const std::string& member,
+                                        const std::string& wal, const std::string& copy) {
+  const absl::Status copied = CopySegments(fs, WalFolderOf(fs, member, wal), copy);
+  if (!copied.ok()) return copied;
   const absl::StatusOr<std::string> text = ReadFile(fs, member + "/identity.json");
-  const absl::StatusOr<Identity> identity = text.ok() ? DecodeIdentity(*text) : text.status();
+  if (absl::IsPermissionDenied(text.status())) return text.status();
+  absl::StatusOr<Identity> identity = DecodeIdentity(text.value_or(""));
+  if (!identity.ok()) identity = IdentityInWal(fs, copy);
   if (!identity.ok()) return identity.status();
-  const std::string wal = options.wal_directory.empty() ? member + "/wal" : options.wal_directory;
-  if (absl::Status status = CopySegments(fs, wal, copy); !status.ok()) return status;
   const uint64_t original = identity->original_cluster_id;
   const raft::WalOptions opening{.directory = copy,
                                  .cluster_id = original != 0 ? original : identity->cluster_id,
@@ -67,6 +93,11 @@ absl::StatusOr<MemberLog> ReadMemberLog(FileSystem& fs, const SalvageOptions& op
     absl::StatusOr<raft::Wal::Opened> opened = raft::Wal::Open(fs, opening, &executor);
     if (!opened.ok()) return log.set_value(opened.status());
     CloseLog(fs, std::move(opened->wal));
+    if (identity->members.empty()) {
+      for (const raft::NodeId voter : opened->contents.configuration.voters) {
+        identity->members.push_back({.id = voter, .name = {}, .peer_urls = {}});
+      }
+    }
     log.set_value(MemberLog{*identity, std::move(opened->contents)});
   });
   return log.get_future().get();
@@ -108,8 +139,19 @@ absl::StatusOr<uint64_t> ReplayMemberLog(MemberLog log, kv::Store& store,
   return store.applied_index() - before;
 }
 
+SalvageResult SalvageResultOf(const kv::Store& store, const Identity& self, uint64_t keys,
+                              uint64_t replayed) {
+  return {.revision = store.revision(),
+          .keys = keys,
+          .replayed_entries = replayed,
+          .cluster_id = self.cluster_id,
+          .term = store.position().term,
+          .index = store.applied_index(),
+          .diverged = store.IsDivergenceAlarmOn(self.member_id.value())};
+}
+
 absl::StatusOr<SalvageResult> SalvageIn(FileSystem& fs, const SalvageOptions& options,
-                                        const std::string& work) {
+                                        const std::string& member, const std::string& work) {
   const auto open = [&](const char* name, kv::LevelDbOptions engine) {
     engine.waits_for_space = false;
     return kv::OpenLevelDbEngine(&fs, work + name, engine);
@@ -117,12 +159,12 @@ absl::StatusOr<SalvageResult> SalvageIn(FileSystem& fs, const SalvageOptions& op
   const auto rows = open("/rows", {});
   const auto sorter = open("/sorter", {});
   const auto target = open("/store", kv::StoreEngineOptions());
-  const absl::StatusOr<std::string> source = FindEngine(fs, options.data_directory + "/member/db");
+  const absl::StatusOr<std::string> source = FindEngine(fs, member + "/db");
   for (const absl::Status& status :
        {rows.status(), sorter.status(), target.status(), source.status()}) {
     if (!status.ok()) return status;
   }
-  absl::StatusOr<MemberLog> log = ReadMemberLog(fs, options, work + "/wal");
+  absl::StatusOr<MemberLog> log = ReadMemberLog(fs, member, options.wal_directory, work + "/wal");
   if (!log.ok() && !absl::IsDataLoss(log.status()) && !absl::IsNotFound(log.status())) {
     return log.status();
   }
@@ -140,8 +182,8 @@ absl::StatusOr<SalvageResult> SalvageIn(FileSystem& fs, const SalvageOptions& op
     });
   }
   if (!status.ok()) return status;
-  const auto store =
-      kv::Store::Open(target->get(), {}, InitialMembers(log.ok() ? log->identity : Identity()));
+  const Identity self = log.ok() ? log->identity : Identity();
+  const auto store = kv::Store::Open(target->get(), {}, InitialMembers(self));
   if (!store.ok()) return store.status();
   const int64_t stored_revision = (*store)->revision();
   absl::StatusOr<uint64_t> replayed = 0;
@@ -166,13 +208,27 @@ absl::StatusOr<SalvageResult> SalvageIn(FileSystem& fs, const SalvageOptions& op
     options.report("the IDs of recent requests, so a retried write may have been applied twice");
   }
   if (status = (*target)->CheckSpace(); !status.ok()) return status;
+  const uint64_t mark = HasSlowClockMark(fs, member) ? self.cluster_id : 0;
   const absl::StatusOr<uint64_t> keys =
-      WriteSalvagedSnapshot((*store)->ViewAll(), fs, work + "/snapshot", options.report);
+      WriteSalvagedSnapshot((*store)->ViewAll(), mark, fs, work + "/snapshot", options.report);
   if (!keys.ok()) return keys.status();
-  return SalvageResult{(*store)->revision(), *keys, *replayed};
+  return SalvageResultOf(**store, self, *keys, *replayed);
 }
 
 }  // namespace
+
+std::optional<std::string> MemberFolderOf(FileSystem& fs, const std::string& path) {
+  // The folder of another user cannot be searched.
+  if (fs.Exists(path + "/member/db") ||
+      (fs.Exists(path + "/member") && fs.Exists(path + "/LOCK"))) {
+    return path + "/member";
+  }
+  if (!fs.Exists(path + "/identity.json") && !fs.Exists(path + "/db/db-current"))
+    return std::nullopt;
+  std::error_code error;
+  const std::filesystem::path folder = std::filesystem::canonical(path, error);
+  return error ? path : folder.string();
+}
 
 absl::StatusOr<SalvageResult> Salvage(FileSystem& fs, const SalvageOptions& options) {
   const std::string work = options.output + ".part";
@@ -181,16 +237,20 @@ absl::StatusOr<SalvageResult> Salvage(FileSystem& fs, const SalvageOptions& opti
     return absl::AlreadyExistsError(
         fmt::format("--output: {} exists; remove it or choose another name", path));
   }
-  if (absl::Status status = fs.List(options.data_directory + "/member/db").status(); !status.ok()) {
+  const std::string member =
+      MemberFolderOf(fs, options.data_directory).value_or(options.data_directory + "/member");
+  if (absl::Status status = fs.List(member + "/db").status(); !status.ok()) {
     return absl::NotFoundError(
         fmt::format("{}: expected the --data-dir of a member", MessageOf(status)));
   }
-  // A failing disk is often mounted read-only, and then cannot be locked.
-  const auto lock = fs.Lock(options.data_directory);
-  if (!lock.ok() && fs.Open(options.data_directory + "/LOCK", OpenMode::kMustExist).ok()) {
-    return lock.status();
+  // A member can run beside a kept copy.
+  const std::string root = DirectoryOf(member);
+  ScopedFd lock;
+  if (member.ends_with("/member") && !LockForReading(root, lock)) {
+    return absl::FailedPreconditionError(
+        fmt::format("{}: in use by another process; stop the member first", root));
   }
-  absl::StatusOr<SalvageResult> result = SalvageIn(fs, options, work);
+  absl::StatusOr<SalvageResult> result = SalvageIn(fs, options, member, work);
   absl::Status status = result.status();
   if (status.ok()) status = fs.Rename(work + "/snapshot", options.output);
   status.Update(fs.RemoveTree(work));

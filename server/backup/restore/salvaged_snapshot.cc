@@ -72,10 +72,11 @@ std::optional<std::string> SavedRecord(std::string_view key, kv::RecordView reco
 
 }  // namespace
 
-absl::StatusOr<uint64_t> WriteSalvagedSnapshot(const kv::StoreView& view, FileSystem& fs,
-                                               const std::string& path,
+absl::StatusOr<uint64_t> WriteSalvagedSnapshot(const kv::StoreView& view, uint64_t cluster_id,
+                                               FileSystem& fs, const std::string& path,
                                                const kv::ReportLoss& report) {
   SnapshotOutline outline = OutlineWithoutKeys(view);
+  outline.cluster_id = cluster_id;
   const bool has_tree = view.engine->Get(kv::kFormatKey) == kv::kFormatWithTree;
   KeySet emptied;
   EachRow(view, "p", [&](std::string_view latest_key, std::string_view row) {

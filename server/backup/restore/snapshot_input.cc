@@ -118,6 +118,13 @@ absl::StatusOr<std::unique_ptr<File>> CopyToTemporaryFile(FileSystem& fs, gzFile
 
 }  // namespace
 
+// The default is /var/tmp because /tmp is often in memory.
+std::string TemporaryDirectory(FileSystem& fs) {
+  const char* const chosen = std::getenv("TMPDIR");
+  if (chosen != nullptr && *chosen != '\0') return chosen;
+  return fs.Exists("/var/tmp") ? "/var/tmp" : "/tmp";
+}
+
 std::string NameOfSnapshotInput(const std::string& path) {
   return path == "-" ? "standard input" : path;
 }

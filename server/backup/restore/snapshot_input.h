@@ -10,6 +10,9 @@
 
 namespace conclave::server {
 
+// Returns the directory for large temporary files of a command that has no data directory.
+std::string TemporaryDirectory(FileSystem& fs);
+
 // Returns the name of the input for messages.
 std::string NameOfSnapshotInput(const std::string& path);
 

@@ -41,6 +41,7 @@
 #include "server/backup/restore/restore_member.h"
 #include "server/backup/restore/salvage.h"
 #include "server/backup/restore/snapshot_image.h"
+#include "server/backup/restore/snapshot_input.h"
 #include "server/backup/restore/zookeeper/export.h"
 #include "server/backup/restore/zookeeper/import.h"
 #include "server/backup/restore/zookeeper/zoo_cfg.h"
@@ -59,12 +60,7 @@ int Fail(const absl::Status& status, int exit_status = kFailed) {
   return exit_status;
 }
 
-// The default is /var/tmp because /tmp is often in memory.
-std::string TemporaryDirectory(FileSystem& fs) {
-  const char* const chosen = std::getenv("TMPDIR");
-  if (chosen != nullptr && *chosen != '\0') return chosen;
-  return fs.Exists("/var/tmp") ? "/var/tmp" : "/tmp";
-}
+void PrintWarning(const std::string& line) { fmt::print(stderr, "Warning: {}\n", line); }
 
 int PrintStatus(const std::string& path, DigestCheck check) {
   PosixFileSystem fs;
@@ -128,7 +124,7 @@ absl::Status TakeFlag(const std::string& argument, RestoreFlags& flags) {
   } else if (name == "--revision-from-time") {
     const absl::StatusOr<int64_t> time_ms = ParseRestoreTime(value);
     if (!time_ms.ok()) return time_ms.status();
-    flags.request.now_ms = *time_ms;
+    flags.request.clock = {.now_ms = *time_ms, .rule = kv::RevisionClock::kMicroseconds};
   } else {
     flags.of_server.push_back(argument);
   }
@@ -141,7 +137,7 @@ int Restore(const std::string& path, const std::vector<std::string>& arguments) 
   for (const std::string& argument : arguments) {
     if (absl::Status s = TakeFlag(argument, flags); !s.ok()) return Fail(s, kWrongArguments);
   }
-  if (flags.request.now_ms && (flags.mark_compacted || flags.request.bump_revision > 0)) {
+  if (flags.request.clock && (flags.mark_compacted || flags.request.bump_revision > 0)) {
     return Fail(absl::InvalidArgumentError(
                     "--revision-from-time replaces --bump-revision and --mark-compacted"),
                 kWrongArguments);
@@ -153,12 +149,21 @@ int Restore(const std::string& path, const std::vector<std::string>& arguments) 
   }
   const absl::StatusOr<ParseOutcome> parsed = ParseCommandLine(flags.of_server, {}, nullptr);
   if (!parsed.ok()) return Fail(parsed.status(), kWrongArguments);
+  if (parsed->config.IsGiven("revision-clock") && !flags.request.clock) {
+    return Fail(
+        absl::InvalidArgumentError("--revision-clock: expected --revision-from-time as well"),
+        kWrongArguments);
+  }
+  if (flags.request.clock && parsed->config.revision_clock == "slow") {
+    flags.request.clock->rule = kv::RevisionClock::kSlow;
+  }
   RaiseDescriptorLimit();
   PosixFileSystem fs;
   const absl::StatusOr<kv::RestoredStore> restored =
       RestoreMember(fs, parsed->config, flags.request);
   if (!restored.ok()) return Fail(restored.status());
   for (const std::string& note : restored->notes) fmt::print(stderr, "{}\n", note);
+  if (!restored->warning.empty()) PrintWarning(restored->warning);
   fmt::print("Restored member {} in {}: revision {}, {} keys, {} leases, {} users\n",
              parsed->config.name, parsed->config.data_dir, restored->revision, restored->keys,
              restored->leases, restored->users);
@@ -186,8 +191,6 @@ bool TakeArguments(const std::vector<std::string>& arguments, std::string& opera
   }
   return !operand.empty();
 }
-
-void PrintWarning(const std::string& line) { fmt::print(stderr, "Warning: {}\n", line); }
 
 absl::StatusOr<zkimport::ImportOptions> ParseImport(const std::vector<std::string>& arguments) {
   zkimport::ImportOptions options;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/text.h"
 #include "kvstore/backup/etcd_buckets.h"
 #include "kvstore/proto/lease.pb.h"
 
@@ -18,7 +19,7 @@ uint64_t PagesOfSnapshot(const SnapshotOutline& outline) {
   // Generous: branch pages repeat the keys of leases and the names of users up to three times.
   constexpr uint64_t kEntryBytes = 96;
   const uint64_t entries =
-      outline.lease_ttls.size() + outline.auth.users().size() + outline.auth.roles().size() + 5;
+      outline.lease_ttls.size() + outline.auth.users().size() + outline.auth.roles().size() + 6;
   return kv::BoltWriter::PagesFor(outline.record_bytes + entries * kEntryBytes +
                                   5 * outline.auth.ByteSizeLong());
 }
@@ -53,6 +54,7 @@ absl::Status SnapshotWriter::Finish() {
   if (has_changes && last_key_ < revision) writer_.Add(revision, "");
   writer_.EndBucket();
   writer_.BeginBucket(kv::kMetaBucket);
+  if (outline_.cluster_id != 0) writer_.Add(kv::kSourceClusterKey, HexId(outline_.cluster_id));
   if (has_changes) {
     writer_.Add(kv::kFinishedCompactionKey, revision);
     writer_.Add(kv::kScheduledCompactionKey, revision);

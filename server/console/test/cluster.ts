@@ -87,7 +87,7 @@ export async function offersASignInWithoutAQuorum(browser: Browser): Promise<voi
   await see(page, "This member cannot reach a quorum. Sign in");
   await signIn(page, "root");
   await see(page.locator(".emergency[role=alert]"), "m0 reaches 1 of 3 voting members");
-  await see(page, "--force-new-cluster");
+  await see(page, "--bootstrap-from");
 }
 
 export async function advisesOnALostQuorum(browser: Browser): Promise<void> {
@@ -108,13 +108,13 @@ export async function advisesOnALostQuorum(browser: Browser): Promise<void> {
   await see(emergency, "m0 cannot reach a quorum");
   await see(emergency, "m0 reaches 1 of 3 voting members");
   await see(emergency, "Start the stopped members with their existing data directories");
-  await see(emergency, "--recover");
+  await see(emergency, "--bootstrap-from");
   assert.equal(await page.getByText(/start another node|--force-new-cluster/).count(), 0);
   assert.equal(await page.getByRole("button", { name: /Remove|Add a member/ }).count(), 0);
   await screenshot(page, "quorum");
   if (settings.screenshots) {
     const phone = await openPage(browser, 0, "", { width: 400, height: 1300, dark: true });
-    await see(phone, "--recover");
+    await see(phone, "--bootstrap-from");
     await screenshot(phone, "test-quorum-phone");
   }
   await press(page, "Download a snapshot");

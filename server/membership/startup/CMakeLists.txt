@@ -16,4 +16,5 @@ conclave_test(history_rules_test SOURCES history_rules_test.cc DEPS conclave_joi
 
 conclave_library(conclave_forming
   SOURCES bootstrap_from.cc recover_check.cc socket_join_transport.cc waiting_node.cc own_host.cc
-  DEPS conclave_http2 conclave_joiner conclave_logging conclave_metrics conclave_net conclave_peer conclave_restore nlohmann_json::nlohmann_json)
+  DEPS conclave_http2 conclave_joiner conclave_logging conclave_metrics conclave_net conclave_peer conclave_restore conclave_salvage
+    nlohmann_json::nlohmann_json)

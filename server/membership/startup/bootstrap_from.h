@@ -1,5 +1,5 @@
-// --bootstrap-from: fills the data directory of a new cluster's founder from a snapshot file or a
-// backup archive. The other members then fetch the data from it.
+// --bootstrap-from: fills the data directory of a new cluster's founder from a snapshot file, a
+// backup archive or another data directory. The other members then fetch the data from it.
 #pragma once
 
 #include <functional>
@@ -16,5 +16,12 @@ namespace conclave::server {
 // error, which is one line for the user, the directory holds no member.
 absl::Status BootstrapFrom(const ServerConfig& config, const Identity& identity, FileSystem& fs,
                            EventLoop* loop, const std::function<bool()>& stop_wanted);
+
+// --bootstrap-dry-run: prints what the source holds, and the warnings of a restore. Writes only to
+// a temporary directory. Returns an error if the source cannot be restored.
+absl::Status PrintBootstrapSource(const ServerConfig& config, FileSystem& fs);
+
+// Logs a warning if --bootstrap-from is set on a node that has data.
+void WarnIfBootstrapIgnored(const ServerConfig& config, FileSystem& fs);
 
 }  // namespace conclave::server
