@@ -32,12 +32,18 @@ tls:
   extraHosts: []
 
 bootstrap:
-  # Whether the first pod may create a cluster when all volumes are empty. Set this to false after the installation
+  # Whether a pod may create a cluster when all volumes are empty. Set this to false after the installation
   # if an outage is better than an empty store.
   allowed: true
   # Creates the cluster from this backup instead of empty: s3://BUCKET/PREFIX, a path below /backup with backup.existingClaim,
   # or a path in extraVolumeMounts. Append the timeline if the archive has several. Clear this value after the restore.
+  # After the loss of a quorum, name a survivor's /var/lib/conclave/DIRECTORY, and change storage.directory.
   from: ""
+  # The number of the pod that creates the cluster, and reads bootstrap.from.
+  member: 0
+  # Restores an archive to this time or revision instead of its newest state.
+  time: ""
+  revision: 0
   # CLUSTER_ID:MEMBER_ID from the log of a survivor, after the permanent loss of a quorum. This can lose acknowledged writes.
   recover: ""
 
@@ -56,6 +62,8 @@ extraVolumeMounts: []
 storage:
   size: 10Gi
   className: ""  # default: the cluster's default class
+  # The data directory on each volume. Change it only for a restore: the pods then start empty, and the old data stays.
+  directory: data
 
 resources:
   requests: {cpu: 500m, memory: 2Gi}

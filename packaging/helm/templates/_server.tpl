@@ -86,7 +86,7 @@ spec:
           {{- include "conclave.container" $ | nindent 10 }}
           command: [conclave]
           args:
-            - --data-dir=/var/lib/conclave/data
+            - --data-dir=/var/lib/conclave/{{ default "data" $.Values.storage.directory }}
             - --join={{ $cluster }}-peers.{{ $domain }}
             - --advertise-host=$(POD_NAME).{{ $name }}-peers.{{ $domain }}
             # Stale DNS can lead to a pod of another release that has the same certificates.
@@ -103,7 +103,7 @@ spec:
             {{- if $isReplica }}
             - --replica
             {{- else }}
-            - --bootstrap-member={{ $.Values.bootstrap.allowed | ternary (printf "%s-0" $cluster) "none" }}
+            - --bootstrap-member={{ $.Values.bootstrap.allowed | ternary (printf "%s-%d" $cluster (int $.Values.bootstrap.member)) "none" }}
             {{- if and (gt (int $.Values.readReplicas.count) 8) (not (contains "_MAX_REPLICAS" (toJson $.Values.extraEnv))) }}
             - --max-replicas=32
             {{- end }}
@@ -113,6 +113,12 @@ spec:
             {{- end }}
             {{- if $restores }}
             - {{ printf "--bootstrap-from=%s" $.Values.bootstrap.from | quote }}
+            {{- with $.Values.bootstrap.time }}
+            - {{ printf "--bootstrap-time=%s" . | quote }}
+            {{- end }}
+            {{- with $.Values.bootstrap.revision }}
+            - --bootstrap-revision={{ int64 . }}
+            {{- end }}
             {{- end }}
             {{- if $.Values.tls.enabled }}
             - --certs-dir=/etc/conclave/certs

@@ -32,7 +32,8 @@
 
 {{- $valueOfFlag := dict "--console-hosts" "tls.extraHosts" "--certs-dir" "tls.memberSecret" "--join-insecure" "tls.enabled"
       "--cluster-size" "size" "--replica" "readReplicas.count" "--bootstrap-member" "bootstrap.allowed"
-      "--bootstrap-from" "bootstrap.from" "--recover" "bootstrap.recover" }}
+      "--bootstrap-from" "bootstrap.from" "--recover" "bootstrap.recover"
+      "--bootstrap-time" "bootstrap.time" "--bootstrap-revision" "bootstrap.revision" }}
 {{- range .Values.extraArgs }}
 {{- $flag := splitList "=" . | first }}
 {{- if eq $flag "--config-file" }}
@@ -58,7 +59,7 @@
 {{- end }}
 
 {{- $from := default "" .Values.bootstrap.from }}
-{{- $isMounted := include "conclave.restoresFromClaim" . }}
+{{- $isMounted := or (include "conclave.restoresFromClaim" .) (hasPrefix "/var/lib/conclave/" $from) }}
 {{- range .Values.extraVolumeMounts }}
 {{- $isMounted = or $isMounted (hasPrefix (printf "%s/" (trimSuffix "/" .mountPath)) (printf "%s/" $from)) }}
 {{- end }}
@@ -68,6 +69,14 @@
 
 {{- if and (hasPrefix "/" (default "" .Values.backup.to)) (not .Values.backup.existingClaim) }}
 {{- fail "backup.to is a folder, so set backup.existingClaim to the PersistentVolumeClaim that holds it" }}
+{{- end }}
+
+{{- if eq (clean $from) (printf "/var/lib/conclave/%s" (default "data" .Values.storage.directory)) }}
+{{- fail "bootstrap.from is the data directory in use, so nothing would be restored; set storage.directory to a new name" }}
+{{- end }}
+
+{{- if and .Values.bootstrap.from (ge (int .Values.bootstrap.member) (int .Values.size)) }}
+{{- fail "bootstrap.member must be the number of a pod, which is less than size" }}
 {{- end }}
 
 {{- if and .Values.bootstrap.from (not .Values.bootstrap.allowed) }}

@@ -197,6 +197,20 @@ def one_volume_survives(release: Release) -> None:
 
 
 @case
+def restore_from_a_surviving_volume(release: Release) -> None:
+    release.install()
+    cluster_id, _ = release.expect_healthy()
+    release.ctl("endpoint", "health", "--cluster")
+    release.delete_stateful_sets()
+    delete_claims(release, 0, 1)
+    release.upgrade("--no-hooks", "--wait", "--set=storage.directory=data-2,bootstrap.member=2,bootstrap.from=/var/lib/conclave/data")
+    restored = release.expect_healthy()
+    assert restored[0] != cluster_id and (release.volume("data-conclave-2") / "data/member/identity.json").exists()
+    release.upgrade("--wait", "--set=bootstrap.from=,bootstrap.member=0")
+    assert release.expect_healthy() == restored
+
+
+@case
 def no_volume_survives(release: Release) -> None:
     """The pods wait while bootstrap.allowed is false, and otherwise form an empty cluster."""
     release.install()

@@ -35,6 +35,8 @@ REJECTED = {
     "backup.to=/backup": "backup.existingClaim",
     "backup.extraArgs={--s3-endpoint=https://minio.example}": "AWS_ENDPOINT_URL",
     "bootstrap.from=s3://b,bootstrap.allowed=false": "bootstrap.allowed",
+    "bootstrap.from=/var/lib/conclave/data/": "storage.directory",
+    "bootstrap.from=s3://b,bootstrap.member=3": "bootstrap.member",
     "bootstrap.from=bucket/prod": "/bootstrap/from",
     "bootstrap.from=/backup/prod": "on no volume",
     "bootstrap.from=/backups/prod,backup.existingClaim=archive": "on no volume",
@@ -83,13 +85,13 @@ def check_pod_settings() -> None:
         for component, pod in rendered_pods(f"backup.serviceAccount.{settings}").items():
             assert pod["spec"].get("serviceAccountName", "default") == expected.get(component, "default"), (settings, component)
     pods = rendered_pods("podLabels.mesh=a,podLabels.team=t,podAnnotations.mesh=a,resizePod.labels.mesh=b,resizePod.annotations.mesh=b,"
-                         "openshift=true,readReplicas.count=9")
+                         "openshift=true,readReplicas.count=9,bootstrap.from=s3://b,bootstrap.revision=6300000000001")
     assert len(pods) == 4, pods
     for component, pod in pods.items():
         labels, annotations = pod["metadata"]["labels"], pod["metadata"]["annotations"]
         assert labels["mesh"] == annotations["mesh"] == ("b" if component == "resize" else "a") and labels["team"] == "t", pod
         assert set(pod["spec"]["securityContext"]) == {"runAsNonRoot", "fsGroupChangePolicy", "seccompProfile"}, pod
-    assert "--max-replicas=32" in pods["member"]["spec"]["containers"][0]["args"]
+    assert {"--max-replicas=32", "--bootstrap-revision=6300000000001"} <= set(pods["member"]["spec"]["containers"][0]["args"])
 
 
 def renders_values(release: Release) -> None:
