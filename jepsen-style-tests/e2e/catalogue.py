@@ -134,6 +134,7 @@ add("restore", "e2e", "e2e.api.restore.snapshots", CTL, ETCD)
 add("tls_ports", "e2e", "e2e.api.tls.ports_test", CTL, "protoc openssl", arguments="-k optional -k covers")
 add_variant("config_layers_full", "e2e full", "config_layers", arguments="--seeds 500")
 add_variant("tls_ports_full", "e2e full", "tls_ports", arguments="")
+add("restore_sources", "e2e full", "e2e.api.restore.sources_test", f"{CTL} conclave-backup conclave-snapshot", "protoc")
 add("restore_fencing", "e2e", "e2e.api.restore.fencing_test", f"{CTL} conclave-backup", "protoc", arguments="-k Recover")
 add_variant("restore_fencing_full", "e2e full", "restore_fencing", arguments="")
 add("forming_load", "e2e load", "e2e.forming.under_load", f"{CTL} conclave-chaos-clients")
@@ -219,7 +220,7 @@ add("released_bindings", "e2e", "packaging/released", CTL, "cc", arguments="bind
 
 add("ctl_migrate", "e2e full load", "e2e.client.ctl.migrate_test", CTL, "etcd protoc")
 add("ctl_differential", "e2e full", "e2e.compat.differential.tool_run", CTL, "etcdctl protoc openssl", cost=90)
-add("restore_documented", "e2e full", "e2e.api.restore.documented", CTL, "curl openssl")
+add("restore_documented", "e2e full", "e2e.api.restore.documented", f"{CTL} conclave-backup conclave-snapshot", "curl openssl")
 add_variant("chaos_verdicts_full", "e2e full load", "chaos_verdicts", arguments="--full")
 add_variant("chaos_security_static", "e2e full load", "chaos_security", environment="E2E_STATIC_CLUSTER=1", arguments="-k limited_user")
 add("chaos_zookeeper_gallery", "e2e slow full load", "e2e.tools.chaos.gallery_test", f"{CHAOS} conclavectl")
@@ -346,7 +347,7 @@ WITH_IO_THREADS = """
     client_jetcd client_etcd3 forming_replacing forming_recovery forming_adopting forming_changed_settings forming_identity ofrep_provider
     ctl_differential_newest zookeeper_store_full zookeeper_faults_full zookeeper_leader_kills_full zookeeper_differential_debian
     zookeeper_import zookeeper_import_3_9 zookeeper_upgrade zookeeper_kazoo zookeeper_tooz zookeeper_kafka zookeeper_clickhouse zookeeper_patroni
-    zookeeper_silent_client
+    zookeeper_silent_client restore_sources
     zookeeper_shells restore_fencing_full chaos_security_static forming_stale_files large_delete bit_rot chaos_election chaos_election_wrong_watcher
     lifetime_1 lifetime_2 lifetime_3 lifetime_4 lifetime_5 lifetime_6 lifetime_long chaos_minority chaos_minority_full_disk
 """

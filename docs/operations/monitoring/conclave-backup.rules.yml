@@ -1,4 +1,4 @@
-# Prometheus alerts for `conclavectl backup run --listen-metrics`: see docs/operations/backup.md.
+# Prometheus alerts for `conclavectl backup run --listen-metrics`: see docs/reference/backup.md.
 # Load this file only if you run the agent, because the first alert fires without one.
 groups:
   - name: conclave-backup

@@ -194,7 +194,7 @@ class ContinuousBackupTest(unittest.TestCase):
         for rule in rules:
             names = set(re.findall(r"conclave_backup_(\w+)", rule["expr"]))
             self.assertTrue(names and names <= metrics.keys(), rule)
-        page = (REPOSITORY / "docs/operations/backup.md").read_text()
+        page = (REPOSITORY / "docs/reference/backup.md").read_text()
         self.assertEqual([name for name in metrics if f"`{name}`" not in page], [])
 
     def test_needs_the_role_root(self):

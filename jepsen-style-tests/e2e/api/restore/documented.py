@@ -1,4 +1,4 @@
-"""Runs the commands of production.md, membership.md, upgrading.md and backup.md in docs/operations.
+"""Runs the commands of production.md, membership.md, upgrading.md and backup.md in docs/operations, and of the backup reference.
 
 The machines are simulated (machines.py), and an upgrade restarts the same program. Run the test as root to check file ownership too.
 
@@ -15,8 +15,10 @@ from cluster import HANG_LIMIT_S, wait_until
 from cluster.steady import LONG_ELECTION_TIMEOUT
 from e2e import REPOSITORY
 from e2e.api.restore.machines import DATA_DIR, SERVICE_UID, STATE_DIR, Machine, Site
-from e2e.support.manual import blocks
+from e2e.support.manual import blocks, restore_steps
 
+REFERENCE = "../reference/backup.md"
+MOVE_ASIDE = restore_steps("", [])["move_aside"]
 ALL_ORDERS = "conclavectl get orders/ --prefix"
 ORDERS = "orders/1\npaid\norders/2 b\ntwo lines\n\n\n"
 
@@ -25,8 +27,8 @@ def production(heading: str) -> str:
     return blocks("production.md", heading)[0]
 
 
-def recovery(heading: str) -> str:
-    return blocks("backup.md", heading)[0]
+def reference(heading: str) -> str:
+    return blocks(REFERENCE, heading)[0]
 
 
 def header(machine: Machine) -> dict:
@@ -63,14 +65,14 @@ def pages_use_the_data_directory_of_the_unit() -> None:
 def a_single_member_is_restored(site: Site) -> None:
     with site.machines(1) as (machine,):
         machine.run("systemctl start conclave\nconclavectl put orders/1 paid")
-        machine.run(blocks("backup.md", "Save a snapshot")[0] + "conclavectl del orders/1")
-        machine.run(recovery("Restore from a backup") + recovery("Restore a single member"))
+        machine.run(reference("Save a snapshot") + "conclavectl del orders/1")
+        machine.run(MOVE_ASIDE + reference("Restore a single member"))
         assert machine.run(ALL_ORDERS) == "orders/1\npaid\n"
         assert f"--peer-urls={machine.peer_url}" in machine.log(), machine.log()
 
 
 def a_restore_one_level_too_high_is_noticed(site: Site) -> None:
-    wrong = recovery("Restore a single member").replace(DATA_DIR, STATE_DIR).replace("systemctl start", "systemctl start --no-block")
+    wrong = reference("Restore a single member").replace(DATA_DIR, STATE_DIR).replace("systemctl start", "systemctl start --no-block")
     with site.machines(1) as (machine,):
         machine.run(wrong)
         expect_exit(machine, "cannot start an empty cluster")
@@ -130,23 +132,25 @@ def members_are_upgraded_one_by_one(_: Site, machines: list[Machine]) -> None:
 def the_scheduled_backup_replaces_old_ones(_: Site, machines: list[Machine]) -> None:
     machine = machines[0]
     machine.run("cp -r certs/clients/root /etc/conclave\nmkdir -p /var/backups/conclave\ntouch -d '8 days ago' /var/backups/conclave/old.db.gz")
-    machine.run(blocks("backup.md", "Schedule backups")[0])
+    machine.run(reference("Schedule backups"))
     (saved,) = machine.path("/var/backups/conclave").iterdir()
     machine.run(f"gzip -dc /var/backups/conclave/{saved.name} > backup.db")
 
 
 def deleted_keys_are_copied_back(_: Site, machines: list[Machine]) -> None:
     machine = machines[0]
-    undelete = recovery("Keys were deleted by mistake")
+    undelete = blocks("backup.md", "Keys were deleted by mistake")[0]
     before = header(machine)["revision"]
+    machine.run("conclavectl backup run --to /var/backups/conclave &\ntrap 'kill $!; wait' EXIT\n"
+                "until conclavectl backup list /var/backups/conclave | grep ', verified'; do sleep 0.2; done")
     assert machine.run("conclavectl del orders/ --prefix") == "2\n"
     machine.run(undelete.replace("--rev 41", f"--rev {before}"))
     assert machine.run(ALL_ORDERS) == ORDERS
 
     assert machine.run("conclavectl del orders/ --prefix") == "2\n"
     machine.run(f"conclavectl compaction {header(machine)['revision']}")
-    start, undelete = blocks("backup.md", "If the history is compacted")
-    machine.run(start)
+    extract, start, undelete = blocks("backup.md", "If the history is compacted")
+    machine.run((extract.replace("41", str(before)) + start).replace("backup.db", "before.db"))
     temporary = "--endpoints https://10.0.0.1:12379"
     wait_until(lambda: machine.shell(f"{ALL_ORDERS} {temporary}").returncode == 0, HANG_LIMIT_S, "the temporary member to serve")
     machine.run(undelete)
@@ -156,7 +160,7 @@ def deleted_keys_are_copied_back(_: Site, machines: list[Machine]) -> None:
 
 def a_certificate_resets_the_root_password(_: Site, machines: list[Machine]) -> None:
     machine = machines[0]
-    machine.run(recovery("The root password is lost"), typed="new\nnew\n")
+    machine.run(reference("The root password is lost"), typed="new\nnew\n")
     machine.run("conclavectl --certs-dir certs/clients/app --user root:new user list")
 
 
@@ -173,7 +177,7 @@ def a_survivor_recovers_the_cluster(_: Site, machines: list[Machine]) -> None:
     move_leader(survivor, lost[0])
     for machine in lost:
         machine.kill()
-    look_up, restart = blocks("backup.md", "The quorum is lost")
+    look_up, restart = blocks(REFERENCE, "Recover in place")
     cluster, member = re.findall(r"^(?:Cluster:|m1) +(\w+)", survivor.run(look_up), re.MULTILINE)
     survivor.run(restart.replace("CLUSTER_ID", cluster).replace("MEMBER_ID", member))
     for machine in lost:
@@ -183,25 +187,60 @@ def a_survivor_recovers_the_cluster(_: Site, machines: list[Machine]) -> None:
     assert header(survivor)["cluster_id"] != cluster_id
 
 
-def the_bootstrap_member_restores_a_backup(_: Site, machines: list[Machine]) -> None:
+def restore(machines: list[Machine], backup: str = "") -> None:
+    """Follows backup.md on these machines. The source is `backup`, or else the data of the first one."""
     first = machines[0]
-    first.run("conclavectl put orders/3 'not in the backup'")
-    before, settings = header(first), first.path("/etc/default/conclave")
-    first.run("echo ETCD_BOOTSTRAP_MEMBER=none >> /etc/default/conclave")
-    original = settings.read_text(encoding="utf-8")
-    move_away, prepare, start, clean_up = blocks("backup.md", "Restore from a backup")
+    moved = [machine.run(MOVE_ASIDE) for machine in machines]
+    source = f"{STATE_DIR}/" + ("backup" if backup else re.findall(r"data\.old-\d+", moved[0])[0])
+    steps = restore_steps(source, [machine.address for machine in machines])
+    if backup:
+        first.run(steps["copy_backup"].replace("BACKUP", backup))
+    assert ": 2 keys" in first.run(steps["dry_run"])
+    for machine in machines:
+        machine.run(steps["list_machines"])
+    settings = first.run("cat /etc/default/conclave")
+    first.run(steps["name_source"])
+    for machine in machines:
+        machine.run(steps["start"])
+    wait_voting(machines)
+    first.run("conclavectl status\n" + steps["clean_up"])
+    assert first.run("cat /etc/default/conclave") == settings
+    assert first.run(ALL_ORDERS) == ORDERS
+    first.run(f"rm -r {source}")
+
+
+def expect_successor(machine: Machine, before: dict[str, int]) -> None:
+    after = header(machine)
+    assert after["cluster_id"] != before["cluster_id"] and after["revision"] > before["revision"], (before, after)
+
+
+def one_machine_restores_its_data_and_the_others_return(_: Site, machines: list[Machine]) -> None:
+    *lost, survivor = machines
+    before = header(survivor)
     for machine in machines:
         machine.kill()
-        machine.run(move_away)
-    first.run(prepare)
-    for machine in machines:
-        machine.run(start)
+    restore([survivor])
+    expect_successor(survivor, before)
+    for machine in lost:
+        steps = restore_steps("", [survivor.address])
+        machine.run(MOVE_ASIDE + steps["list_machines"] + steps["start"])
+    survivor.run("conclavectl cluster resize 3")
     wait_voting(machines)
-    first.run("conclavectl status\n" + clean_up)
-    assert settings.read_text(encoding="utf-8") == original
     expect_cluster_of_three(machines)
-    after = header(first)
-    assert after["cluster_id"] != before["cluster_id"] and after["revision"] > before["revision"], (before, after)
+
+
+def backups_are_restored_after_a_total_loss(_: Site, machines: list[Machine]) -> None:
+    first = machines[0]
+    first.run("echo ETCD_BOOTSTRAP_MEMBER=none >> /etc/default/conclave")
+    for backup, remaining in (("backup.db", machines), ("/var/backups/conclave", machines[:2])):
+        first.run("conclavectl put orders/3 'not in the backup'")
+        before = header(first)
+        for machine in machines:
+            machine.kill()
+            shutil.rmtree(machine.path(DATA_DIR))
+        restore(remaining, backup)
+        expect_successor(first, before)
+        assert header(first)["revision"] < 10**14
 
 
 def a_static_cluster_is_deployed(site: Site, machines: list[Machine]) -> None:
@@ -240,7 +279,7 @@ def a_survivor_forms_a_new_cluster(_: Site, machines: list[Machine]) -> None:
     move_leader(survivor, lost[0])
     for machine in lost:
         machine.kill()
-    survivor.run(recovery("Force a new cluster"))
+    survivor.run(reference("Force a new cluster"))
     rejoin = blocks("membership.md", "Replace a member")[1]
     for machine in lost:
         machine.run(rejoin.replace("m3", machine.name).replace("10.0.0.3", machine.address))
@@ -260,15 +299,15 @@ def a_cluster_is_restored_and_rejects_an_old_member(_: Site, machines: list[Mach
     before = header(first)
     # The old member keeps leading with a longer log than the restored ones, so it would overwrite theirs.
     for machine in (first, second):
-        machine.run(recovery("Restore from a backup"))
+        machine.run(MOVE_ASIDE)
         machine.cluster_flags = []
-    restore = recovery("Restore a static cluster").replace("UNIX_TIME", first.run("date +%s").strip())
-    first.run(restore)
+    commands = reference("Restore a static cluster").replace("UNIX_TIME", first.run("date +%s").strip())
+    first.run(commands)
     wait_until(lambda: "wrong cluster" in first.log(), HANG_LIMIT_S, "the restored and the old member to reject each other")
-    second.run(restore)
+    second.run(commands)
     first.wait_ready()
     old.kill()
-    old.run(recovery("Restore from a backup") + restore)
+    old.run(MOVE_ASIDE + commands)
     expect_cluster_of_three(machines)
     after = header(first)
     assert after["cluster_id"] != before["cluster_id"] and after["revision"] > before["revision"], (before, after)
@@ -280,9 +319,10 @@ def a_cluster_is_restored_and_rejects_an_old_member(_: Site, machines: list[Mach
 JOIN_STEPS = (
     three_steps_deploy_a_secure_cluster, members_are_upgraded_one_by_one, the_scheduled_backup_replaces_old_ones,
     deleted_keys_are_copied_back, a_certificate_resets_the_root_password, a_member_without_its_data_rejoins,
-    a_survivor_recovers_the_cluster, the_bootstrap_member_restores_a_backup)
+    a_survivor_recovers_the_cluster, one_machine_restores_its_data_and_the_others_return, backups_are_restored_after_a_total_loss)
 STATIC_STEPS = (
-    a_static_cluster_is_deployed, a_lost_member_is_replaced, a_survivor_forms_a_new_cluster, a_cluster_is_restored_and_rejects_an_old_member)
+    a_static_cluster_is_deployed, a_lost_member_is_replaced, a_survivor_forms_a_new_cluster, a_cluster_is_restored_and_rejects_an_old_member,
+    one_machine_restores_its_data_and_the_others_return)
 
 
 def main() -> None:

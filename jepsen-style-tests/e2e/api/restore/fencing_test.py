@@ -159,7 +159,7 @@ class SnapshotTest(unittest.TestCase):
             self.nodes.start([member])
             renewed = tokens(member)
             self.assertGreater(min(renewed), lost_revision)
-            self.assertLess(max(renewed), 2**53)
+            self.assertLess(max(renewed), 10**14)  # Lua's JSON library writes 14 digits
             call(member, "KV.Compact", revision=call(member, "KV.Put", key=b"new").header.revision)
             self.assertEqual(tokens(member), renewed)
             with self.assertRaisesRegex(grpc.RpcError, "not leader"):
@@ -212,6 +212,13 @@ class ArchiveTest(SnapshotTest):
         self.assertEqual(found.kvs[0].mod_revision, revision)
         self.assertGreater(found.header.revision, revision)
         self.assertNotIn("cannot take the new revision from the clock", self.node.log())
+
+
+class DataDirectoryTest(SnapshotTest):
+    def save(self) -> None:
+        self.node.kill()
+        self.node.set_flag("--bootstrap-from", shutil.copytree(self.node.data_dir, f"{self.nodes.directory}/survivor"))
+        self.nodes.form()
 
 
 class RecoverTest(SnapshotTest):

@@ -29,7 +29,7 @@ DOCUMENTED_PORTS = (2379, 2380, 2381, 12379, 12380)
 READY = "ready to serve client requests"
 WAITING = "this node has no data; looking for its cluster"
 # The commands that a machine runs separately from the shell code around them.
-SPECIAL_COMMAND = re.compile(r"^((?:systemctl|apt|scp|conclave|conclavectl member) .*)\n", re.MULTILINE)
+SPECIAL_COMMAND = re.compile(r"^((?:systemctl|apt|scp|conclave --data-dir|conclavectl member) .*)\n", re.MULTILINE)
 # The settings of a fresh installation, except that the ports are explicit so that they can be replaced.
 FRESH_SETTINGS = """
 ETCD_LISTEN_CLIENT_URLS=http://$address:2379
@@ -53,7 +53,7 @@ def unit_values(key: str) -> list[str]:
 
 def variables(text: str) -> dict[str, str]:
     """Parses assignments as systemd does: a later one overrides an earlier one."""
-    return dict(word.split("=", 1) for word in shlex.split(text))
+    return dict(word.split("=", 1) for word in shlex.split(text, comments=True))
 
 
 UNIT_ENVIRONMENT = "\n".join(unit_values("Environment"))
@@ -73,6 +73,7 @@ class Site:
         # The service's user may have no access to the build directory.
         copy = Path(shutil.copy(SERVER, directory))
         copy.chmod(0o755)
+        Path(shutil.copy(f"{TOOLS}/conclave-backup", directory)).chmod(0o755)
         self.server = Binary("conclave", str(copy))
 
     def port(self, number: int, documented: int) -> int:
@@ -170,7 +171,7 @@ class Machine(Member):
         elif part == "systemctl restart conclave" or part.startswith("apt install --reinstall "):
             self._stop()
             self._start_and_wait()
-        elif part.startswith("conclave "):
+        elif part.startswith("conclave --data-dir "):
             self._foreground = subprocess.Popen(
                 ["setpriv", "--pdeathsig", "KILL", "--", self.binary.path, *shlex.split(self._localize(part))[1:]],
                 cwd=self._site.directory, env=CLEAN_ENVIRONMENT)

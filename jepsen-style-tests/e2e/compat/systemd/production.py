@@ -19,7 +19,7 @@ from cluster import HANG_LIMIT_S, wait_until
 from e2e import REPOSITORY, SKIPPED
 from e2e.compat.systemd.alert_cases import promtool_cases
 from e2e.compat.systemd.machines import Machine, create_network, ensure_base, own_cgroups, run
-from e2e.support.manual import blocks
+from e2e.support.manual import blocks, restore_steps
 from e2e.support.settings import BUILD
 
 ISOLATED = ("unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc")
@@ -166,6 +166,20 @@ def start_the_other_members(site: Site) -> None:
         assert set(state.splitlines()) == {"NRestarts=0", "ActiveState=active", "StatusText="}, state
 
 
+def restore_from_the_last_member(site: Site) -> None:
+    survivor, *lost = site.members
+    site.admin.run("conclavectl endpoint health")  # every member now has every write
+    for machine in lost:
+        machine.cut_power()
+    steps = restore_steps("$(echo /var/lib/conclave/data.old-*)", ["10.0.0.1"])
+    survivor.run(steps["move_aside"])
+    assert ": 2 keys" in survivor.run(steps["dry_run"])
+    survivor.run(steps["list_machines"] + steps["name_source"] + steps["start"])
+    site.admin.wait_for("conclavectl status")
+    survivor.run(steps["clean_up"])
+    assert site.admin.run("conclavectl get orders/ --prefix --print-value-only").split() == ["paid", "shipped"]
+
+
 def omit_the_data_from_a_configuration_file(site: Site) -> None:
     machine = site.members[0]
     machine.write("/etc/conclave.yaml", "name: m1\n")
@@ -180,7 +194,7 @@ def run_steps(folder: pathlib.Path) -> None:
     machines = [*site.members, site.spare, site.admin]
     try:
         for step in (deploy, monitor, add_and_purge_a_spare, revoke_a_client, lose_one_member, lose_all_members, start_one_member,
-                     start_the_other_members, omit_the_data_from_a_configuration_file):
+                     start_the_other_members, restore_from_the_last_member, omit_the_data_from_a_configuration_file):
             began = time.monotonic()
             step(site)
             print(f"{step.__name__}: ok in {time.monotonic() - began:.0f} s", flush=True)
