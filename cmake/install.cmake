@@ -25,13 +25,17 @@ add_dependencies(system_tests installable)
 
 # The unit names the program by its path, which is known when it is installed.
 set(packaging "${PROJECT_SOURCE_DIR}/packaging")
-install(CODE "
-  set(CONCLAVE_BINDIR \"\${CMAKE_INSTALL_PREFIX}/${CMAKE_INSTALL_BINDIR}\")
-  configure_file(\"${packaging}/conclave.service.in\" \"${PROJECT_BINARY_DIR}/packaging/conclave.service\" @ONLY)"
-  COMPONENT server)
-install(FILES "${PROJECT_BINARY_DIR}/packaging/conclave.service" DESTINATION lib/systemd/system COMPONENT server)
+function(conclave_install_service name component)
+  install(CODE "
+    set(CONCLAVE_BINDIR \"\${CMAKE_INSTALL_PREFIX}/${CMAKE_INSTALL_BINDIR}\")
+    configure_file(\"${packaging}/${name}.service.in\" \"${PROJECT_BINARY_DIR}/packaging/${name}.service\" @ONLY)"
+    COMPONENT ${component})
+  install(FILES "${PROJECT_BINARY_DIR}/packaging/${name}.service" DESTINATION lib/systemd/system COMPONENT ${component})
+  install(FILES "${packaging}/${name}.sysusers" DESTINATION lib/sysusers.d RENAME ${name}.conf COMPONENT ${component})
+endfunction()
+conclave_install_service(conclave server)
+conclave_install_service(conclave-backup tools)
 install(DIRECTORY "${PROJECT_SOURCE_DIR}/docs/operations/monitoring" DESTINATION "${CMAKE_INSTALL_DATADIR}/conclave" COMPONENT server)
-install(FILES "${packaging}/conclave.sysusers" DESTINATION lib/sysusers.d RENAME conclave.conf COMPONENT server)
 
 # No Debian package has this component. Each has the notices in its own copyright file.
 install(FILES "${packaging}/THIRD-PARTY-NOTICES" TYPE DOC COMPONENT notices)

@@ -41,6 +41,8 @@ This package contains the server and runs it as a systemd service.")
 
 set(CPACK_DEBIAN_TOOLS_PACKAGE_NAME conclave-tools)
 set(CPACK_DEBIAN_TOOLS_PACKAGE_SECTION net)
+set(CPACK_DEBIAN_TOOLS_PACKAGE_DEPENDS "${CPACK_DEBIAN_SERVER_PACKAGE_DEPENDS}")
+set(CPACK_DEBIAN_TOOLS_PACKAGE_CONTROL_EXTRA "${scripts}/tools/postinst;${scripts}/tools/prerm;${scripts}/tools/postrm;${scripts}/tools/conffiles")
 set(CPACK_COMPONENT_TOOLS_DESCRIPTION
 "Raft consensus and coordination service, tools
 Conclave is a strongly consistent key-value store with transactions, watches

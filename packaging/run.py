@@ -160,7 +160,8 @@ def way_debian(build: str, folder: str) -> None:
     assert set(packages) == {"conclave-server", "conclave-tools", "conclave-testing", "libconclave0", "libconclave-dev"}, packages
     for package in packages.values():
         run("dpkg", "-x", package, f"{folder}/unpacked")
-    for path in ("etc/default/conclave", "usr/lib/systemd/system/conclave.service", "usr/share/doc/libconclave0/copyright"):
+    for path in ("etc/default/conclave", "usr/lib/systemd/system/conclave.service", "usr/share/doc/libconclave0/copyright",
+                 "etc/default/conclave-backup", "usr/lib/systemd/system/conclave-backup.service", "usr/lib/sysusers.d/conclave-backup.conf"):
         assert os.path.isfile(f"{folder}/unpacked/{path}"), f"{path} is in none of the packages"
     for name in packages:
         with open(f"{folder}/unpacked/usr/share/doc/{name}/copyright", encoding="utf-8") as notices:
@@ -193,32 +194,38 @@ def way_raft(build: str, folder: str) -> None:
         assert said == f"{5 * number}\n", f"{program}: {said!r}"
 
 
-def way_service(_build: str, folder: str) -> None:
+def check_postinst(folder: str, package: str, script: str, unit: str) -> None:
     """Runs postinst in a temporary root. A first installation must neither enable nor start the service, and an upgrade restarts it."""
     root = pathlib.Path(folder)
     for name in ("stubs", "run/systemd/system", "lib/systemd/system", "etc/systemd/system"):
         (root / name).mkdir(parents=True)
-    shutil.copy(f"{HERE}/conclave.service.in", root / "lib/systemd/system/conclave.service")
+    shutil.copy(f"{HERE}/{unit}.in", root / "lib/systemd/system" / unit)
     calls = root / "calls"
     for name in ("systemctl", "systemd-sysusers", "deb-systemd-invoke"):
         (root / "stubs" / name).write_text(f'#!/bin/sh\necho "{name} $*" >> {calls}\n')
         (root / "stubs" / name).chmod(0o755)
-    environment = {"DPKG_ROOT": folder, "DPKG_MAINTSCRIPT_PACKAGE": "conclave-server", "PATH": f"{root}/stubs:{os.environ['PATH']}"}
-    link = root / "etc/systemd/system/multi-user.target.wants/conclave.service"
+    environment = {"DPKG_ROOT": folder, "DPKG_MAINTSCRIPT_PACKAGE": package, "PATH": f"{root}/stubs:{os.environ['PATH']}"}
+    link = root / "etc/systemd/system/multi-user.target.wants" / unit
 
     def configure(old_version: str) -> str:
         calls.write_text("")
-        run("sh", f"{HERE}/debian/postinst", "configure", old_version, environment=environment)
+        run("sh", f"{HERE}/debian/{script}", "configure", old_version, environment=environment)
         return calls.read_text()
 
     first = configure("")
     assert "daemon-reload" in first and not re.search(r"start|preset|enable", first) and not link.is_symlink(), first
     upgrade = configure("0.1.0")
-    assert "deb-systemd-invoke restart conclave.service" in upgrade and "preset" not in upgrade and not link.is_symlink(), upgrade
+    assert f"deb-systemd-invoke restart {unit}" in upgrade and "preset" not in upgrade and not link.is_symlink(), upgrade
     link.parent.mkdir()
-    link.symlink_to("/lib/systemd/system/conclave.service")  # as `systemctl enable` does
+    link.symlink_to(f"/lib/systemd/system/{unit}")  # as `systemctl enable` does
     configure("0.1.0")
     assert link.is_symlink(), "an upgrade has disabled the service"
+
+
+def way_service(_build: str, folder: str) -> None:
+    """Checks the installation of both services."""
+    check_postinst(f"{folder}/server", "conclave-server", "postinst", "conclave.service")
+    check_postinst(f"{folder}/tools", "conclave-tools", "tools/postinst", "conclave-backup.service")
 
 
 WAYS: dict[str, Callable[[str, str], None]] = {

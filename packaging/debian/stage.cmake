@@ -30,3 +30,7 @@ endforeach()
 set(settings "${CPACK_TEMPORARY_INSTALL_DIRECTORY}/server/etc/default")
 file(MAKE_DIRECTORY "${settings}")
 file(COPY_FILE "${CMAKE_CURRENT_LIST_DIR}/conclave.default" "${settings}/conclave")
+
+set(settings "${CPACK_TEMPORARY_INSTALL_DIRECTORY}/tools/etc/default")
+file(MAKE_DIRECTORY "${settings}")
+file(COPY_FILE "${CMAKE_CURRENT_LIST_DIR}/tools/conclave-backup.default" "${settings}/conclave-backup")

@@ -26,7 +26,10 @@ ISOLATED = ("unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "-
 RULES = "/usr/share/conclave/monitoring"
 LONGEST_ALERT_DELAY_S = 300
 OUTAGE_ALERTS = "Conclave(ClusterDown|NoQuorum|MemberDown|MemberWithoutLeader|VotersMissing|NodeBlocked|BackupAgentDown)"
-AGENT = "systemd-run --unit=agent -E ETCDCTL_ENDPOINTS -E ETCDCTL_CERTS_DIR conclavectl backup run --to /srv/archive --listen-metrics 0.0.0.0:2382"
+AGENT = """install -D -m 640 -g conclave-backup -t /etc/conclave-backup certs/clients/root/*
+           install -d -m 700 -o conclave-backup /var/backups/conclave
+           sed -i -E 's/^#(ETCDCTL_(ENDPOINTS|CERTS_DIR|LISTEN_METRICS)=)/\\1/' /etc/default/conclave-backup
+           systemctl start conclave-backup"""
 
 
 def production(heading: str) -> list[str]:
@@ -98,13 +101,15 @@ def monitor(site: Site) -> None:
     page = (REPOSITORY / "docs/operations/troubleshooting.md").read_text(encoding="utf-8")
     path, settings = re.findall(r"```yaml\n# (/etc/prometheus/\S+)\n(.*?)```", page, re.DOTALL)[0]
     admin.write(path, settings)
+    assert "disabled" in admin.failure_of("systemctl is-enabled conclave-backup")
     admin.run(f"{AGENT}; systemctl start prometheus")
     admin.wait_for("curl -fsS http://127.0.0.1:9090/-/ready")
     site.wait_for_series("sum(up) == 4 and sum(conclave:up) == 3 and sum(conclave:backup_up) == 1")
     for gauge in ("target_size", "voters", "voters_connected"):
         site.wait_for_series(f"count(conclave_cluster_{gauge} == 3) == 3")
     site.wait_for_series(f'absent(ALERTS{{alertname=~"{OUTAGE_ALERTS}"}})')
-    admin.run("systemctl stop agent")
+    admin.wait_for("find /var/backups/conclave -type f -user conclave-backup | grep verified")
+    admin.run("systemctl stop conclave-backup")
 
 
 def add_and_purge_a_spare(site: Site) -> None:
@@ -201,7 +206,7 @@ def run_steps(folder: pathlib.Path) -> None:
     except Exception:
         for machine in machines:
             with contextlib.suppress(AssertionError):  # The machine may be off.
-                print(machine.run("journalctl -n 25 -u conclave -u prometheus -u agent"), flush=True)
+                print(machine.run("journalctl -n 25 -u conclave -u prometheus -u conclave-backup"), flush=True)
         raise
     finally:
         for machine in machines:
