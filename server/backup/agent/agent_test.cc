@@ -133,6 +133,27 @@ TEST_F(AgentTest, AnotherClusterOrHistoryStartsATimeline) {
   EXPECT_EQ((*ChooseTimeline(all, "1"))->name(), "timeline-1-c1");
 }
 
+TEST(ChooseTimelineTest, LatestIsNeverAClusterThatMayHaveLostTheData) {
+  std::vector<Timeline> all;
+  const auto add = [&all](uint64_t cluster, int64_t first, int64_t last, int64_t hours = 1) {
+    all.push_back({.number = all.size() + 1,
+                   .cluster_id = cluster,
+                   .snapshots = {{.last = first}, {.last = last, .to_ms = hours * 3'600'000}}});
+    const auto chosen = ChooseTimeline(all, "latest");
+    return chosen.ok() ? static_cast<int>((*chosen)->number) : 0;
+  };
+  EXPECT_EQ(add(1, 1, 9'000), 1);
+  EXPECT_EQ(add(2, 20, 5'000), 1) << "empty";
+  EXPECT_EQ(add(1, 1, 30), 1) << "empty, with the same ID";
+  EXPECT_EQ(ChooseTimeline(all, "").value_or(nullptr), all.data());
+  EXPECT_EQ(ChooseTimeline(all, "3").value_or(nullptr), &all.back());
+  EXPECT_EQ(add(3, 1, 30, 48), 0) << "in use for days";
+  EXPECT_EQ(add(4, 2'000, 2'001), 0) << "empty, or restored from an old snapshot";
+  EXPECT_EQ(add(5, 1, 10'000), 0) << "more writes than the lost cluster";
+  EXPECT_EQ(add(6, 1'000'000, 1'000'001), 7) << "restored";
+  EXPECT_EQ(add(7, 1, 1), 7) << "empty again";
+}
+
 TEST_F(AgentTest, ARollbackThatEndsWithTheSameWritesStartsATimeline) {
   Pass(1'000);
   size_t timelines = 1;

@@ -26,11 +26,24 @@
 namespace conclave::backup {
 namespace {
 
+// Returns the result of ChooseTimeline, and warns of each later timeline that it has ignored.
+const Timeline& ChosenTimeline(const std::vector<Timeline>& all, const std::string& choice) {
+  const Timeline& chosen = *Require(ChooseTimeline(all, choice));
+  for (const Timeline& each : all) {
+    if (&each <= &chosen || !IsOfEmptyCluster(all, each)) continue;
+    PrintLine(
+        fmt::format("Warning: ignoring {}, because its cluster started empty; to use it, "
+                    "append its name to the URL",
+                    each.name()));
+  }
+  return chosen;
+}
+
 // Returns all timelines, or the one that the command line names.
 std::vector<Timeline> NamedTimelines(ObjectStore& store, const Invocation& invocation) {
   std::vector<Timeline> all = Require(ListTimelines(store));
   if (invocation.flags.timeline.empty()) return all;
-  return {*Require(ChooseTimeline(all, invocation.flags.timeline))};
+  return {ChosenTimeline(all, invocation.flags.timeline)};
 }
 
 // Returns why the newest revision cannot be restored, as far as a listing shows, or "".
@@ -205,7 +218,7 @@ RestoredFile RestoreToFile(const Invocation& invocation, const Workspace& worksp
                            const std::string& path) {
   const auto store = invocation.OpenStore(/*create=*/false, invocation.stopping);
   const std::vector<Timeline> timelines = Require(ListTimelines(*store));
-  const Timeline& timeline = *Require(ChooseTimeline(timelines, invocation.flags.timeline));
+  const Timeline& timeline = ChosenTimeline(timelines, invocation.flags.timeline);
   const RestorePoint point = Require(FindRestorePoint(*store, timeline, target));
   if (bump.value_or(0) > kv::kRestoredRevisionMax - point.revision) {
     throw ctl::Failure(ctl::kBadArguments, "--bump-revision: the revision would be too large");

@@ -15,6 +15,10 @@ namespace {
 constexpr int64_t kMarkAgeMaxMs = 30'000;
 // Above this age the agent has missed a mark, and the restore warns.
 constexpr int64_t kMarkAgeUsualMs = 2'000;
+// Clients may write this much to an empty cluster before the agent reaches it.
+constexpr int64_t kEmptyClusterRevisionMax = 1'000;
+// An operator may have chosen to continue with a cluster that has run for longer.
+constexpr int64_t kEmptyClusterAgeMaxMs = 86'400'000;
 
 // Returns why the revisions after `revision` are not in the archive.
 std::string CauseOfGap(ObjectStore& store, const Timeline& timeline, int64_t revision) {
@@ -176,21 +180,55 @@ absl::StatusOr<RestorePoint> FindByTime(ObjectStore& store, const Timeline& time
   return point;
 }
 
+// Returns the revision at which the agent found the cluster, or at which pruning has stopped.
+int64_t FirstRevisionOf(const Timeline& timeline) {
+  if (!timeline.segments.empty()) return timeline.segments[0].first - 1;
+  return timeline.snapshots.empty() ? 0 : timeline.snapshots[0].last;
+}
+
+// Returns the earlier timeline whose data `timeline` may lack, or null. A restore raises the
+// revision, and a rollback keeps the cluster's ID and most of its revisions.
+const Timeline* LostBefore(const std::vector<Timeline>& timelines, const Timeline& timeline) {
+  const Timeline* highest = nullptr;
+  for (const Timeline* each = timelines.data(); each != &timeline; ++each) {
+    if (highest == nullptr || each->LastRevision() >= highest->LastRevision()) highest = each;
+  }
+  if (highest == nullptr) return nullptr;
+  const int64_t last = highest->LastRevision();
+  const int64_t expected = highest->cluster_id == timeline.cluster_id ? last / 2 + 1 : last;
+  return FirstRevisionOf(timeline) < expected ? highest : nullptr;
+}
+
 }  // namespace
+
+bool IsOfEmptyCluster(const std::vector<Timeline>& timelines, const Timeline& timeline) {
+  const Timeline* const lost = LostBefore(timelines, timeline);
+  if (lost == nullptr || timeline.oldest) return false;
+  const bool is_young = timeline.snapshots.empty() ||
+                        timeline.LastTime() - timeline.snapshots[0].to_ms < kEmptyClusterAgeMaxMs;
+  return is_young && timeline.LastRevision() < lost->LastRevision() &&
+         FirstRevisionOf(timeline) <= std::min(kEmptyClusterRevisionMax, lost->LastRevision() / 2);
+}
 
 absl::StatusOr<const Timeline*> ChooseTimeline(const std::vector<Timeline>& timelines,
                                                std::string_view choice) {
   if (timelines.empty()) return absl::FailedPreconditionError("the archive contains no backup");
-  if (choice == "latest") return &timelines.back();
+  const bool is_named = !choice.empty() && choice != "latest";
   std::vector<const Timeline*> matches;
   std::string list;
   for (const Timeline& timeline : timelines) {
-    if (choice.empty() || choice == timeline.name() || choice == std::to_string(timeline.number)) {
+    if (is_named ? choice == timeline.name() || choice == std::to_string(timeline.number)
+                 : !IsOfEmptyCluster(timelines, timeline)) {
       matches.push_back(&timeline);
     }
     list += fmt::format("\n  {}: until {}, revisions {}", timeline.name(),
                         TimeText(timeline.LastTime()), RangesText(timeline.Restorable()));
+    if (const Timeline* const lost = LostBefore(timelines, timeline)) {
+      list += fmt::format(" (may lack the data of {})", lost->name());
+    }
   }
+  if (choice == "latest" && LostBefore(timelines, *matches.back()) == nullptr)
+    return matches.back();
   if (matches.size() == 1) return matches[0];
   return absl::FailedPreconditionError(fmt::format(
       "the archive has {}; append the name of one to the URL, or pass it to --timeline:{}",

@@ -14,8 +14,13 @@
 
 namespace conclave::backup {
 
+// Returns true if `timeline`, an element of `timelines`, belongs to a cluster that formed without
+// the data of an earlier timeline, and has not been used for long.
+bool IsOfEmptyCluster(const std::vector<Timeline>& timelines, const Timeline& timeline);
+
 // Returns the timeline that `choice` names: by its name or number, or as "latest". An empty choice
-// means the only one. Fails with FailedPrecondition, which lists the timelines.
+// means the only one. These two ignore the timelines of empty clusters, and reject any other that
+// may lack earlier data. Fails with FailedPrecondition, which lists the timelines.
 absl::StatusOr<const Timeline*> ChooseTimeline(const std::vector<Timeline>& timelines,
                                                std::string_view choice);
 

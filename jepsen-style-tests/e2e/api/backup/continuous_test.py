@@ -2,6 +2,7 @@
 
 import datetime
 import glob
+import itertools
 import json
 import os
 import pathlib
@@ -14,14 +15,14 @@ import unittest
 
 import yaml
 
-from cluster import HANG_LIMIT_S, Binary, Cluster, ProductionCluster
+from cluster import HANG_LIMIT_S, Binary, Cluster, ProductionCluster, wait_until
 from e2e import REPOSITORY
 from e2e.support import rpc
-from e2e.support.backup_agent import Agent, backup, restore_member, timelines
+from e2e.support.backup_agent import Agent, backup, backup_environment, restore_member, timelines
 from e2e.support.caller import add_users, password_of
 from e2e.support.ctl import restore_flags, run_ctl
 from e2e.support.joining import Nodes
-from e2e.support.settings import SERVER
+from e2e.support.settings import CTL, SERVER
 
 
 class ContinuousBackupTest(unittest.TestCase):
@@ -179,6 +180,34 @@ class ContinuousBackupTest(unittest.TestCase):
         with Nodes(1, size=1, flags=[f"--bootstrap-from={self.archive}/{new['name']}"]) as nodes:
             nodes.form()
             self.assertEqual(nodes.ctl("get", "k"), "k\nnew\n")
+
+    def test_an_empty_cluster_after_a_total_loss_is_not_restored_and_prunes_no_other_timeline(self) -> None:
+        self.record(*"12345678")
+        (good,) = timelines(self.archive)
+        self.member.kill()
+        shutil.rmtree(self.member.data_dir)
+        self.member.start()
+        self.member.wait_healthy()
+        self.put("before the agent")
+        self.record("after the loss")
+        for flags in ((), ("--timeline=latest",)):
+            self.assertRegex(backup("restore", self.archive, f"--output={self.output}", *flags), "(?s)revision 9 of timeline-1.*ignoring timeline-2")
+            os.remove(self.output)
+        with self.agent("--snapshot-every=1s", "--keep=1s") as agent:
+            wait_until(lambda: "pruned" in agent.log(), HANG_LIMIT_S, "pruning")
+        self.assertEqual(timelines(self.archive)[0], good)
+        self.assertIn("may lack the data of timeline-1", self.refusal("--timeline=latest"))
+
+    def test_no_command_continues_without_an_unreadable_folder(self) -> None:
+        self.record("1")
+        unprivileged = ["setpriv", "--bounding-set=-all", "--inh-caps=-all"] if os.geteuid() == 0 else []
+        commands = (["list"], ["verify"], ["restore", "--timeline=latest", f"--output={self.output}"])
+        for folder, mode, command in itertools.product(glob.glob(f"{self.archive}/**/", recursive=True), (0o100, 0o400), commands):
+            os.chmod(folder, mode)
+            done = subprocess.run([*unprivileged, CTL, "backup", *command, self.archive], text=True, capture_output=True,
+                                  env=backup_environment(), timeout=HANG_LIMIT_S, check=False)
+            os.chmod(folder, 0o700)
+            self.assertRegex(f"{done.returncode} {done.stderr}", "^1 .*Permission denied", (folder, mode, command))
 
     def test_prunes_and_exports_the_metrics_of_the_alerts(self):
         with self.agent("--snapshot-every=1s", "--keep=1s") as agent:
