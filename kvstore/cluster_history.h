@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <string>
 #include <string_view>
 
 #include "kvstore/command.h"
@@ -20,6 +21,16 @@ inline conclavepb::ClusterHistory ReadClusterHistory(const EngineReader& engine)
   conclavepb::ClusterHistory history;
   if (!ParseNested(engine.Get(kClusterHistoryKey).value_or(""), kNestedMax, history)) return {};
   return history;
+}
+
+// Returns the encoded record for a backup of the cluster with this ID. Without a record of its own,
+// the cluster ID stands for its history.
+inline std::string HistoryForBackup(const std::string& record, uint64_t cluster_id) {
+  conclavepb::ClusterHistory history;
+  if (!ParseNested(record, kNestedMax, history) || history.cluster_id() != cluster_id)
+    history.Clear();
+  history.set_cluster_id(cluster_id);
+  return history.SerializeAsString();
 }
 
 // Returns true if `history` names a predecessor with this history ID or cluster ID.

@@ -11,6 +11,7 @@
 #include "base/text.h"
 #include "fmt/format.h"
 #include "kvstore/backup/etcd_buckets.h"
+#include "kvstore/cluster_history.h"
 #include "kvstore/command.h"
 #include "kvstore/engine/corrupt_entry.h"
 #include "kvstore/engine/corruption_guard.h"
@@ -197,7 +198,12 @@ void BackupImage::AddSettings(const StoreView& view) {
   writer_.EndBucket();
 
   writer_.BeginBucket(kMetaBucket);
-  if (cluster_id_ != 0) writer_.Add(kSourceClusterKey, HexId(cluster_id_));
+  if (cluster_id_ != 0) {
+    writer_.Add(kSourceClusterKey, HexId(cluster_id_));
+    CorruptionGuard ignored;  // the cluster ID is enough
+    const std::string record = view.engine->Get(kClusterHistoryKey).value_or("");
+    writer_.Add(kSourceHistoryKey, HistoryForBackup(record, cluster_id_));
+  }
   // Etcd removes at its start what this member has yet to.
   if (view.removed_revision > 0) {
     writer_.Add(kFinishedCompactionKey, RevisionKeyOf(view.removed_revision));

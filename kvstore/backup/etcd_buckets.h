@@ -30,6 +30,8 @@ inline constexpr std::string_view kStorageVersionKey = "storageVersion";  // sin
 // Not in etcd: the ID of the cluster that the data is from, in hexadecimal. Only releases with the
 // slow clock (kvstore/revision_clock.h) write it.
 inline constexpr std::string_view kSourceClusterKey = "conclaveCluster";
+// Not in etcd: the conclavepb.ClusterHistory that a restore of the file replaces.
+inline constexpr std::string_view kSourceHistoryKey = "conclaveHistory";
 // In "auth": a byte, and eight.
 inline constexpr std::string_view kAuthEnabledKey = "authEnabled";
 inline constexpr std::string_view kAuthRevisionKey = "authRevision";

@@ -73,6 +73,7 @@ class Restoration {
     std::optional<int64_t> finished;
     const auto take = [&](std::string_view key, std::string_view value) {
       names_cluster_ |= key == kSourceClusterKey;
+      if (key == kSourceHistoryKey) builder_.SetPredecessor(value);
       const bool is_scheduled = key == kScheduledCompactionKey;
       if (!is_scheduled && key != kFinishedCompactionKey) return absl::OkStatus();
       const std::optional<RevisionKey> revision = ParseRevisionKey(value);

@@ -11,6 +11,7 @@
 #include "base/coding.h"
 #include "base/text.h"
 #include "kvstore/backup/store_builder.h"
+#include "kvstore/cluster_history.h"
 #include "kvstore/engine/memory_engine.h"
 #include "kvstore/mvcc/keys.h"
 #include "kvstore/mvcc/record.h"
@@ -223,7 +224,7 @@ class StoreSalvage {
       }
     };
     copy({"l", kAuthKey, kUserPrefix, kRolePrefix, kAlarmPrefix, kMemberPrefix, kRemovedPrefix,
-          kRosterKey});
+          kRosterKey, kClusterHistoryKey});
     if (HasRequestResults(remains_)) copy({"o", "q", kResultsKey});
     const bool scoped =
         format.ends_with(kFormatWithUserScopes) || format.ends_with(kFormatWithTree);

@@ -71,6 +71,7 @@ absl::StatusOr<SnapshotStatus> ReadSnapshotStatus(BoltReader& reader) {
 absl::StatusOr<SnapshotSource> ReadSnapshotSource(BoltReader& reader) {
   SnapshotSource source;
   const auto take = [&source](std::string_view key, std::string_view value) {
+    if (key == kSourceHistoryKey) source.history = value;
     if (key == kSourceClusterKey) source.cluster = value.substr(0, 2 * sizeof(uint64_t));
     if (key == kScheduledCompactionKey) {
       source.compact_revision = ParseRevisionKey(value).value_or(RevisionKey()).revision.main;

@@ -27,6 +27,7 @@ absl::StatusOr<SnapshotStatus> ReadSnapshotStatus(BoltReader& reader);
 
 struct SnapshotSource {
   std::string cluster;  // see kSourceClusterKey; empty if the file has none
+  std::string history;  // see kSourceHistoryKey; likewise
   int64_t compact_revision = 0;
 };
 

@@ -10,6 +10,7 @@
 #include "base/coding.h"
 #include "base/hash64.h"
 #include "kvstore/backup/tree_check.h"
+#include "kvstore/cluster_history.h"
 #include "kvstore/members.h"
 #include "kvstore/mvcc/compaction.h"
 #include "kvstore/mvcc/kept_bytes.h"
@@ -115,6 +116,10 @@ void StoreBuilder::WriteOut() {
   keys_.drain.WriteOut(*engine_, keys_.cache);
   keys_.latest.OnWritten();
   BalanceTotals(keys_);
+}
+
+void StoreBuilder::SetPredecessor(std::string_view history) {
+  keys_.drain.batch().Put(kClusterHistoryKey, history);
 }
 
 void StoreBuilder::MarkRestored(int64_t revision) {

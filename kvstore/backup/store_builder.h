@@ -46,6 +46,8 @@ class StoreBuilder {
 
   // Records that a restore has raised the revision to this one (restored_revision.h).
   void MarkRestored(int64_t revision);
+  // Records the encoded history of the source (cluster_history.h).
+  void SetPredecessor(std::string_view history);
 
   // Enables the ZooKeeper tree if the keys hold one, and returns true if they do. After the last
   // change; `bump` as for Finish. With an error of CheckTree, the keys remain ordinary keys.

@@ -11,6 +11,7 @@
 #include "base/text.h"
 #include "kvstore/backup/etcd_buckets.h"
 #include "kvstore/backup/snapshot_status.h"
+#include "kvstore/cluster_history.h"
 #include "kvstore/engine/leveldb_engine.h"
 #include "kvstore/proto/lease.pb.h"
 #include "server/backup/agent/segment_reader.h"
@@ -123,6 +124,7 @@ absl::Status Replay::Load(kv::BoltReader& snapshot) {
   auth_ = *std::move(auth);
   const absl::StatusOr<kv::SnapshotSource> source = kv::ReadSnapshotSource(snapshot);
   if (!source.ok()) return source.status();
+  history_ = source->history;
   knows_slow_clock_ = !source->cluster.empty();
   const auto take_lease = [this](std::string_view, std::string_view value) {
     leasepb::Lease lease;
@@ -329,6 +331,7 @@ absl::StatusOr<RestoredCounts> Replay::Write(int64_t final_revision, ByteSink si
   SnapshotOutline outline;
   outline.revision = final_revision;
   outline.auth = auth_;
+  outline.history = kv::HistoryForBackup(history_, timeline_.cluster_id);
   if (knows_slow_clock_) outline.cluster_id = timeline_.cluster_id;
   RestoredCounts counts;
   if (absl::Status s = SortByRevision(outline, counts); !s.ok()) return s;

@@ -87,6 +87,7 @@ class Replay {
   std::set<int64_t> unresolved_leases_;
   conclavepb::BackupAuth auth_;
   uint64_t marked_auth_version_ = 0;
+  std::string history_;  // of the snapshot
   bool knows_slow_clock_ = false;
   std::vector<std::string> warnings_;
 };

@@ -208,9 +208,9 @@ absl::StatusOr<SalvageResult> SalvageIn(FileSystem& fs, const SalvageOptions& op
     options.report("the IDs of recent requests, so a retried write may have been applied twice");
   }
   if (status = (*target)->CheckSpace(); !status.ok()) return status;
-  const uint64_t mark = HasSlowClockMark(fs, member) ? self.cluster_id : 0;
   const absl::StatusOr<uint64_t> keys =
-      WriteSalvagedSnapshot((*store)->ViewAll(), mark, fs, work + "/snapshot", options.report);
+      WriteSalvagedSnapshot((*store)->ViewAll(), self.cluster_id, HasSlowClockMark(fs, member), fs,
+                            work + "/snapshot", options.report);
   if (!keys.ok()) return keys.status();
   return SalvageResultOf(**store, self, *keys, *replayed);
 }

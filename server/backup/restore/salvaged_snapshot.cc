@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "kvstore/backup/etcd_buckets.h"
+#include "kvstore/cluster_history.h"
 #include "kvstore/kv_encoding.h"
 #include "kvstore/lease/lessor.h"
 #include "kvstore/mvcc/record.h"
@@ -73,10 +74,13 @@ std::optional<std::string> SavedRecord(std::string_view key, kv::RecordView reco
 }  // namespace
 
 absl::StatusOr<uint64_t> WriteSalvagedSnapshot(const kv::StoreView& view, uint64_t cluster_id,
-                                               FileSystem& fs, const std::string& path,
+                                               bool slow_clock, FileSystem& fs,
+                                               const std::string& path,
                                                const kv::ReportLoss& report) {
   SnapshotOutline outline = OutlineWithoutKeys(view);
-  outline.cluster_id = cluster_id;
+  if (slow_clock) outline.cluster_id = cluster_id;
+  outline.history =
+      kv::HistoryForBackup(view.engine->Get(kv::kClusterHistoryKey).value_or(""), cluster_id);
   const bool has_tree = view.engine->Get(kv::kFormatKey) == kv::kFormatWithTree;
   KeySet emptied;
   EachRow(view, "p", [&](std::string_view latest_key, std::string_view row) {

@@ -15,7 +15,8 @@ namespace conclave::server {
 // Reports and leaves out each key whose value is lost. A ZooKeeper node stays, with empty data, so
 // that the tree remains valid. Returns the number of saved keys, or the disk's error.
 absl::StatusOr<uint64_t> WriteSalvagedSnapshot(const kv::StoreView& view, uint64_t cluster_id,
-                                               FileSystem& fs, const std::string& path,
+                                               bool slow_clock, FileSystem& fs,
+                                               const std::string& path,
                                                const kv::ReportLoss& report);
 
 }  // namespace conclave::server

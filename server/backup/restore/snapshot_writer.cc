@@ -19,9 +19,9 @@ uint64_t PagesOfSnapshot(const SnapshotOutline& outline) {
   // Generous: branch pages repeat the keys of leases and the names of users up to three times.
   constexpr uint64_t kEntryBytes = 96;
   const uint64_t entries =
-      outline.lease_ttls.size() + outline.auth.users().size() + outline.auth.roles().size() + 6;
+      outline.lease_ttls.size() + outline.auth.users().size() + outline.auth.roles().size() + 7;
   return kv::BoltWriter::PagesFor(outline.record_bytes + entries * kEntryBytes +
-                                  5 * outline.auth.ByteSizeLong());
+                                  5 * outline.auth.ByteSizeLong() + outline.history.size());
 }
 
 }  // namespace
@@ -55,6 +55,7 @@ absl::Status SnapshotWriter::Finish() {
   writer_.EndBucket();
   writer_.BeginBucket(kv::kMetaBucket);
   if (outline_.cluster_id != 0) writer_.Add(kv::kSourceClusterKey, HexId(outline_.cluster_id));
+  if (!outline_.history.empty()) writer_.Add(kv::kSourceHistoryKey, outline_.history);
   if (has_changes) {
     writer_.Add(kv::kFinishedCompactionKey, revision);
     writer_.Add(kv::kScheduledCompactionKey, revision);

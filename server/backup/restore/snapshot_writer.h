@@ -25,6 +25,7 @@ struct SnapshotOutline {
   std::map<uint64_t, int64_t> lease_ttls;  // by ID, in the order of the file
   conclavepb::BackupAuth auth;
   uint64_t cluster_id = 0;  // see kv::kSourceClusterKey; 0 leaves it out
+  std::string history;      // see kv::kSourceHistoryKey; empty leaves it out
 };
 
 // Streams a snapshot that is compacted at its revision. Errors are those of the sink.
