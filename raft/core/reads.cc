@@ -187,7 +187,10 @@ Instant ReadsDeadline(const CoreState& state) {
   const Follower* follower = state.follower();
   if (follower == nullptr || follower->reads.empty()) return kNever;
   CHECK(follower->reads.front().asked <= state.now);
-  return follower->reads.front().asked + state.config.election_timeout;
+  // The caller asks again much sooner. An early deadline would only discard every response of a
+  // leader on slow links.
+  constexpr int kElectionTimeouts = 5;
+  return follower->reads.front().asked + kElectionTimeouts * state.config.election_timeout;
 }
 
 }  // namespace conclave::raft

@@ -27,7 +27,7 @@ void RecountRound(CoreState& state, Leader& leader);
 // can be answered any more.
 void FailReads(CoreState& state);
 
-// Reads that were passed on and not answered within an election timeout fail: their messages may
+// Reads that were passed on and not answered within five election timeouts fail: their messages may
 // have been lost.
 void ExpireReads(CoreState& state);
 Instant ReadsDeadline(const CoreState& state);
