@@ -276,6 +276,7 @@ std::string Autopilot::AdviceOnLostQuorum() const {
   return fmt::format(
       "the quorum is lost, because {} of {} voters have lost their data; to continue with the data "
       "of member {}, whose log ends at term {} and index {}, and lose any writes that it lacks, "
+      "restore its data directory with --bootstrap-from (docs/operations/backup.md), or "
       "stop the other members that have data and restart it with --recover={}{}",
       lost, voters, node_->options().name, LastTermOf(node_->core()), status.last_index.value(),
       RecoverText(node_->options().cluster_id, node_->id().value()),
