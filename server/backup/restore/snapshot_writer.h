@@ -24,8 +24,8 @@ struct SnapshotOutline {
   uint64_t record_bytes = 0;               // of all records, counted as for BoltWriter::PagesFor
   std::map<uint64_t, int64_t> lease_ttls;  // by ID, in the order of the file
   conclavepb::BackupAuth auth;
-  uint64_t cluster_id = 0;  // see kv::kSourceClusterKey; 0 leaves it out
-  std::string history;      // see kv::kSourceHistoryKey; empty leaves it out
+  uint64_t cluster_id = 0;   // see kv::kSourceClusterKey; 0 leaves it out
+  std::string history = {};  // see kv::kSourceHistoryKey; empty leaves it out
 };
 
 // Streams a snapshot that is compacted at its revision. Errors are those of the sink.
