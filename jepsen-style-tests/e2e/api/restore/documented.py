@@ -203,7 +203,8 @@ def restore(machines: list[Machine], backup: str = "") -> None:
     for machine in machines:
         machine.run(steps["start"])
     wait_voting(machines)
-    first.run("conclavectl status\n" + steps["clean_up"])
+    endpoints = ",".join(f"https://{machine.address}:2379" for machine in machines)
+    first.run(f"ETCDCTL_ENDPOINTS={endpoints} conclavectl status\n" + steps["clean_up"])
     assert first.run("cat /etc/default/conclave") == settings
     assert first.run(ALL_ORDERS) == ORDERS
     first.run(f"rm -r {source}")
