@@ -35,6 +35,7 @@ class Undelete : public Command {
     const std::int64_t newest = Probe(tool, source, range.key(), revision_);
     if (!from_.empty()) Probe(tool, tool.client(), range.key(), 0);
     if (revision_ == 0) revision_ = newest;
+    if (from_.empty()) options_.source_revision = revision_;
 
     NamespaceOf(source).AddTo(range);
     KeyRestorer restorer(tool.client(), source, options_);
@@ -78,7 +79,8 @@ class Undelete : public Command {
   [[noreturn]] void FailToRead(const Tool& tool, const absl::Status& status) const {
     if (!absl::IsOutOfRange(status)) tool.Fail(status);
     const char* const remedy = core::Says(status, "compacted")
-                                   ? "start a member from a backup, and pass it as --from"
+                                   ? "pass the last revision before the deletion, or start a "
+                                     "member from a backup and pass it as --from"
                                    : "pass an earlier --rev";
     throw Failure(kError, fmt::format("cannot read revision {}: {}; {}", revision_,
                                       Tool::TextOf(status), remedy));

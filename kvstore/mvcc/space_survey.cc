@@ -128,8 +128,34 @@ uint64_t BytesOfDeletesAt(const EngineReader& view, int64_t revision) {
   return bytes;
 }
 
-int64_t ChooseCompaction(const EngineReader& view, int64_t compact_revision,
-                         const CompactionGoal& goal) {
+std::vector<LargeDelete> FindLargeDeletes(const EngineReader& view, int64_t after,
+                                          uint64_t bytes_min) {
+  std::vector<LargeDelete> found;
+  LargeDelete run;
+  uint64_t deleted = 0;
+  Past(&view).ScanEvents({after + 1, 0}, Values::kMayOmit, [&](const EventView& event) {
+    const int64_t revision = event.record.mod.main;
+    if (!event.is_delete) {
+      // Puts count twice, so that the turnover of a queue ends a run.
+      deleted -= std::min(deleted, 2 * BytesOfEvent(event.key, event.record.value_bytes()));
+    } else if (!found.empty() && found.back().last == revision) {
+      found.back().event_bytes += BytesOfEvent(event.key, 0);
+    } else {
+      if (deleted == 0) run = {.first = revision};
+      run.last = revision;
+      run.event_bytes += BytesOfEvent(event.key, 0);
+      deleted += BytesOfEvent(event.key, event.previous_value_bytes);
+      if (deleted < bytes_min) return true;
+      found.push_back(run);
+      deleted = 0;
+    }
+    return true;
+  });
+  return found;
+}
+
+CompactionChoice ChooseCompaction(const EngineReader& view, int64_t compact_revision,
+                                  const CompactionGoal& goal) {
   int64_t chosen = 0;
   uint64_t chosen_bytes = 0;
   uint64_t seen = 0;
@@ -139,7 +165,7 @@ int64_t ChooseCompaction(const EngineReader& view, int64_t compact_revision,
     ScanFreedBytes(view, compact_revision, [&](int64_t revision, uint64_t freed) {
       seen = freed;
       if (freed > bytes_max) return false;
-      if (chosen_bytes < goal.wanted && freed > chosen_bytes) {
+      if (chosen_bytes < goal.wanted && freed > chosen_bytes && revision < goal.before) {
         chosen = revision;
         chosen_bytes = freed;
       }
@@ -147,9 +173,10 @@ int64_t ChooseCompaction(const EngineReader& view, int64_t compact_revision,
     });
   };
   choose_up_to(UINT64_MAX);
-  if (seen <= goal.spared) return 0;
+  if (seen <= goal.spared) return {};
   if (seen < chosen_bytes + goal.spared) choose_up_to(seen - goal.spared);
-  return chosen_bytes >= goal.useful_min ? chosen : 0;
+  return chosen_bytes >= goal.useful_min ? CompactionChoice{chosen, chosen_bytes}
+                                         : CompactionChoice();
 }
 
 }  // namespace conclave::kv

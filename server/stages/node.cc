@@ -177,9 +177,8 @@ void Node::CreateSpaceStages() {
       .space = &space_.store_space(),
       .disks = disks_.get(),
       .proposer = &proposer_,
-      .may_decide = [this] {
-        return may_serve() && !fenced() && !stalled() && !members_.IsReplica();
-      }});
+      .is_reliable = [this] { return may_serve() && !fenced() && !stalled(); },
+      .is_replica = [this] { return members_.IsReplica(); }});
 }
 
 bool Node::stalled() const { return disks_->IsStalled(id()); }

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <utility>
+#include <vector>
 
 #include "kvstore/errors.h"
 #include "kvstore/proto/rpc.pb.h"
@@ -15,6 +16,9 @@ constexpr Duration kPressureCheckInterval = Milliseconds(500);
 constexpr int64_t kLowPartOfQuota = 5;
 // A kept byte frees at most about this much disk space.
 constexpr int64_t kDiskPerKeptByte = 4;
+// A delete of this part of the store is spared, for this many minutes.
+constexpr uint64_t kLargePartOfStore = 100;
+constexpr size_t kSparedMinutes = 60;
 
 uint64_t AtLeastZero(int64_t bytes) { return static_cast<uint64_t>(std::max<int64_t>(bytes, 0)); }
 
@@ -24,6 +28,35 @@ kv::CompactionGoal GoalFor(int64_t headroom, int64_t low_headroom, int64_t until
   return {.wanted = AtLeastZero(low_headroom + low_headroom / 2 - headroom),
           .spared = AtLeastZero(until_alarm / 2)};
 }
+
+// The part of a decision that reads the history, away from the main event loop.
+struct CompactionPlan {
+  kv::CompactionGoal goal;
+  int64_t slack;
+  bool for_disk;
+  int64_t compacted;
+  int64_t searched;
+  uint64_t large_bytes;
+  int64_t first_spared;
+  std::vector<kv::LargeDelete> found = {};
+  std::optional<kv::CompactionChoice> postponed = {};
+
+  // Returns the revision to compact, or 0.
+  int64_t Choose(const kv::EngineReader& view) {
+    found = kv::FindLargeDeletes(view, searched, large_bytes);
+    for (const kv::LargeDelete& each : found) {
+      first_spared = std::min(first_spared, each.first);
+      searched = each.last;
+      if (!for_disk) slack += static_cast<int64_t>(each.event_bytes);
+    }
+    const kv::CompactionChoice full = kv::ChooseCompaction(view, compacted, goal);
+    if (slack <= 0 || full.revision < first_spared) return full.revision;
+    goal.before = first_spared;
+    const kv::CompactionChoice older = kv::ChooseCompaction(view, compacted, goal);
+    postponed = kv::CompactionChoice{.revision = full.revision, .freed = full.freed - older.freed};
+    return older.revision;
+  }
+};
 
 }  // namespace
 
@@ -40,6 +73,7 @@ PressureCompactor::~PressureCompactor() {
 }
 
 void PressureCompactor::Start() {
+  parts_.space->SetSearching(enabled());
   if (parts_.mode != UnderPressure::kNever) Tick();
 }
 
@@ -48,10 +82,39 @@ bool PressureCompactor::enabled() const {
          (parts_.mode == UnderPressure::kWithTree && parts_.store->tree().enabled());
 }
 
+int64_t PressureCompactor::RecentAfter() const {
+  return std::max(samples_.front(), parts_.store->compact_revision());
+}
+
+// After a restart all history counts as recent, because revisions have no times.
+void PressureCompactor::SampleRevision() {
+  if (parts_.executor->Now() < next_sample_) return;
+  next_sample_ = parts_.executor->Now() + Seconds(60);
+  const int64_t spared = parts_.space->FirstSpared(RecentAfter());
+  if (samples_.size() > kSparedMinutes) samples_.pop_front();
+  samples_.push_back(parts_.store->revision());
+  if (spared != parts_.space->FirstSpared(RecentAfter())) RetryLater();
+}
+
+bool PressureCompactor::WouldEndanger(int64_t revision, uint64_t bytes) const {
+  if (!enabled()) return false;
+  const StoreSpace& space = *parts_.space;
+  const uint64_t quota = space.quota_bytes();
+  uint64_t margin = quota / kFreePartOfQuota;
+  if (revision < samples_.front()) {
+    margin = quota / kLowPartOfQuota + space.SparedEventBytes();
+  } else if (space.FirstSpared(revision) != INT64_MAX) {
+    // Other clients keep writing while the operator adds space.
+    margin *= 2;
+    if (space.disk_headroom() < space.LowDiskHeadroom() / 3 * 2) return true;
+  }
+  return quota != 0 && space.ChargedBytes() + bytes + margin >= quota;
+}
+
 bool PressureCompactor::IsReady() {
   const kv::Store& store = *parts_.store;
   return enabled() && !busy_ && !paused_ &&
-         store.compacted_physically() >= store.compact_revision() && parts_.may_decide();
+         store.compacted_physically() >= store.compact_revision() && parts_.is_reliable();
 }
 
 void PressureCompactor::OnApplied() {
@@ -61,28 +124,33 @@ void PressureCompactor::OnApplied() {
 void PressureCompactor::Tick() {
   Executor& executor = *parts_.executor;
   timer_ = executor.RunAt(executor.Now() + kPressureCheckInterval, [this] { Tick(); });
+  SampleRevision();
   paused_ = false;
   if (last_ && last_->for_disk && parts_.space->disk_headroom() > ample_headroom_) last_.reset();
   if (!IsReady()) return;
   const bool has_new_history = parts_.store->revision() != scanned_revision_;
   CheckQuota(parts_.space->TakeRejectedBytes(),
              has_new_history && parts_.store->IsAlarmOn(etcdserverpb::NOSPACE));
-  if (IsReady()) CheckDisk(has_new_history);
+  if (IsReady() && !parts_.is_replica()) CheckDisk(has_new_history);
 }
 
 void PressureCompactor::CheckQuota(uint64_t rejected_bytes, bool has_alarm) {
   const auto quota = static_cast<int64_t>(parts_.space->quota_bytes());
   if (quota == 0) return;
+  parts_.space->SetSearching(false);
   const int64_t headroom = quota - static_cast<int64_t>(parts_.space->ChargedBytes());
   const int64_t low = quota / kLowPartOfQuota;
   const int64_t until_alarm = headroom - quota / static_cast<int64_t>(kFreePartOfQuota);
-  if (quota_trigger_.IsDue(headroom, low) || (has_alarm && until_alarm < 0)) {
+  // The goals count the events of spared deletes, which the headroom omits.
+  const auto events = static_cast<int64_t>(parts_.space->SparedEventBytes());
+  if (quota_trigger_.IsDue(headroom, low + events) || (has_alarm && until_alarm < 0)) {
     quota_trigger_.OnDecided(headroom);
-    Compact(GoalFor(headroom, low, until_alarm), /*for_disk=*/false);
+    parts_.space->SetSearching(headroom <= 0);
+    Compact(GoalFor(headroom - events, low, until_alarm - events), until_alarm, /*for_disk=*/false);
   } else if (until_alarm >= 0 && std::cmp_greater_equal(rejected_bytes, headroom)) {
     // A large request can fail long before the store is full.
-    const uint64_t missing = rejected_bytes - headroom + 1;
-    Compact({.wanted = missing, .useful_min = missing}, /*for_disk=*/false);
+    const uint64_t missing = rejected_bytes - headroom + events + 1;
+    Compact({.wanted = missing, .useful_min = missing}, /*slack=*/INT64_MIN, /*for_disk=*/false);
   }
 }
 
@@ -104,20 +172,32 @@ void PressureCompactor::CheckDisk(bool has_new_history) {
   kv::CompactionGoal goal = GoalFor(headroom, low, headroom - low / 4);
   // The history stays if other files have filled the disk, and it is too small to help.
   goal.useful_min = AtLeastZero(-headroom / kDiskPerKeptByte);
-  Compact(goal, /*for_disk=*/true);
+  Compact(goal, headroom - low / 2, /*for_disk=*/true);
 }
 
-void PressureCompactor::Compact(const kv::CompactionGoal& goal, bool for_disk) {
+void PressureCompactor::Compact(const kv::CompactionGoal& goal, int64_t slack, bool for_disk) {
   busy_ = true;
   scanned_revision_ = parts_.store->revision();
+  const auto plan = std::make_shared<CompactionPlan>(
+      CompactionPlan{.goal = goal,
+                     .slack = slack,
+                     .for_disk = for_disk,
+                     .compacted = parts_.store->compact_revision(),
+                     .searched = std::max(searched_revision_, RecentAfter()),
+                     .large_bytes = parts_.store->KeptBytes() / kLargePartOfStore,
+                     .first_spared = parts_.space->FirstSpared(RecentAfter())});
   parts_.space->Measure(
-      [goal, compacted = parts_.store->compact_revision()](const kv::EngineReader& view) {
-        return static_cast<uint64_t>(kv::ChooseCompaction(view, compacted, goal));
-      },
-      [this, for_disk](std::optional<uint64_t> revision) {
+      [plan](const kv::EngineReader& view) { return static_cast<uint64_t>(plan->Choose(view)); },
+      [this, plan](std::optional<uint64_t> revision) {
         busy_ = false;
-        if (!revision || !parts_.may_decide()) return RetryLater();
-        if (*revision != 0) Propose(static_cast<int64_t>(*revision), for_disk);
+        if (!revision || !parts_.is_reliable()) return RetryLater();
+        searched_revision_ = std::max(scanned_revision_, plan->searched);
+        parts_.space->Spare(plan->found);
+        // A request that was rejected before these deletes were known may fit now.
+        if (!plan->found.empty()) parts_.space->TakeRejectedBytes();
+        if (plan->postponed && !plan->for_disk) parts_.space->SetPostponed(*plan->postponed);
+        if (*revision == 0 || parts_.is_replica()) return;
+        Propose(static_cast<int64_t>(*revision), plan->for_disk);
       });
 }
 

@@ -1,9 +1,11 @@
 // Compacts the oldest history when this member's quota or disk would soon make puts fail. Every
 // member that can raise NOSPACE decides for itself, because only it knows its disk. Members that
-// decide at the same time choose about the same revision. Owned by Node, on the main event loop.
+// decide at the same time choose about the same revision. A recent large delete is spared for
+// `undelete` until NOSPACE is near. Owned by Node, on the main event loop.
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <memory>
 #include <optional>
 
@@ -29,7 +31,8 @@ class PressureCompactor {
     StoreSpace* space;
     const DiskQuorum* disks;
     CommandProposer* proposer;
-    absl::AnyInvocable<bool()> may_decide;  // false for a read replica or an unreliable state
+    absl::AnyInvocable<bool()> is_reliable;  // false if the store may be wrong or stalled
+    absl::AnyInvocable<bool()> is_replica;   // a read replica only accounts for spared deletes
   };
   struct Compaction {
     Instant at;
@@ -49,6 +52,8 @@ class PressureCompactor {
 
   // Returns true if this member compacts under pressure.
   bool enabled() const;
+  // Returns true if writing `bytes` more would bring a compaction of `revision` close.
+  bool WouldEndanger(int64_t revision, uint64_t bytes) const;
   // Returns the latest compaction that this run of the member needed, unless its cause was a
   // disk that has since been enlarged or cleared of other files.
   const std::optional<Compaction>& last() const { return last_; }
@@ -68,7 +73,11 @@ class PressureCompactor {
   bool IsReady();
   void CheckQuota(uint64_t rejected_bytes, bool has_alarm);
   void CheckDisk(bool has_new_history);
-  void Compact(const kv::CompactionGoal& goal, bool for_disk);
+  void SampleRevision();
+  // Returns the revision above which large deletes are spared.
+  int64_t RecentAfter() const;
+  // Spares recent large deletes if `slack`, the space that is left for that, is positive.
+  void Compact(const kv::CompactionGoal& goal, int64_t slack, bool for_disk);
   void Propose(int64_t revision, bool for_disk);
   void RetryLater();
 
@@ -76,6 +85,9 @@ class PressureCompactor {
   Trigger quota_trigger_;
   Trigger disk_trigger_;
   int64_t scanned_revision_ = 0;
+  int64_t searched_revision_ = 0;      // for large deletes
+  std::deque<int64_t> samples_ = {0};  // the store's revision at each minute of the last hour
+  Instant next_sample_ = {};
   std::optional<int64_t> awaited_reclaim_;
   bool busy_ = false;
   bool paused_ = false;  // until the next periodic check

@@ -237,6 +237,56 @@ TEST_F(SpaceRecoveryTest, ADeleteAloneClearsTheAlarmUnderPressure) {
   Overwrite(200);
 }
 
+TEST_F(SpaceRecoveryTest, ALargeDeleteOutlastsRestartsUntilPutsNeedItsSpace) {
+  Start(UnderPressure::kAlways);
+  PutKeys("k", 420, 0, 100);
+  const int64_t before = store().revision();
+  Delete("k");
+  for (member_ = 0; member_ < 3; ++member_) Restart(/*clean=*/false);
+  member_ = 0;
+  EXPECT_FALSE(node().pressure().WouldEndanger(before, 1'000));
+  Overwrite(23);
+  EXPECT_TRUE(node().pressure().WouldEndanger(before, 1'000));
+  EXPECT_LE(store().compact_revision(), before);
+  EXPECT_TRUE(Put("large", 30'000)) << "the spared history must not make a put fail";
+  Overwrite(100);
+  EXPECT_GT(store().compact_revision(), before);
+}
+
+TEST_F(SpaceRecoveryTest, ARunOfSmallDeletesIsSparedForAnHourButOlderHistoryIsNot) {
+  Start(UnderPressure::kAlways, kQuota, 1);
+  Overwrite(5);
+  const int64_t older = store().revision();
+  PutKeys("k", 420, 1, 100);
+  for (int i = 0; i < 420; ++i) Delete("k" + std::to_string(i) + "k");
+  cluster_->Run(Seconds(3'500));
+  EXPECT_EQ(store().compact_revision(), older);
+  cluster_->Run(Seconds(200));
+  EXPECT_LT(store().KeptBytes(), 80'000U);
+}
+
+TEST_F(SpaceRecoveryTest, RepeatedLargeDeletesMakeNoPutFail) {
+  Start(UnderPressure::kAlways);
+  for (int round = 0; round < 40; ++round) {
+    for (int i = 0; i < round; ++i) ASSERT_TRUE(Put("k" + std::to_string(i))) << round;
+    Delete("k");
+  }
+}
+
+TEST_F(SpaceRecoveryTest, ATightDiskSparesALargeDeleteUntilTheAlarmIsNear) {
+  Start(UnderPressure::kAlways, 0, 1);
+  short_members_ = {0};
+  PutKeys("k", 100, 0, 10'000);
+  const int64_t before = store().revision();
+  Delete("k");
+  for (int i = 0; i < 12; ++i) ASSERT_TRUE(Put("hot", 1'000'000));
+  SetFreeBytes(kFreeMin + (46 << 20));
+  EXPECT_LE(store().compact_revision(), before);
+  EXPECT_TRUE(node().pressure().WouldEndanger(before, 1));
+  SetFreeBytes(kFreeMin + (28 << 20));
+  EXPECT_GT(store().compact_revision(), before);
+}
+
 TEST_F(SpaceRecoveryTest, ARejectedLargePutSucceedsWhenItIsRetried) {
   Start(UnderPressure::kAlways);
   Overwrite(70);

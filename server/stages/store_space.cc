@@ -99,12 +99,41 @@ absl::Status StoreSpace::CheckDeletedKeys(int64_t keys) const {
 
 uint64_t StoreSpace::ChargedBytes() const {
   const uint64_t kept = store_->KeptBytes();
-  if (leftover_revision_ != store_->compacted_physically()) return kept;
-  return kept - std::min(kept, leftover_bytes_);
+  const bool has_leftovers = leftover_revision_ == store_->compacted_physically();
+  return kept - std::min(kept, SparedEventBytes() + (has_leftovers ? leftover_bytes_ : 0));
+}
+
+void StoreSpace::Spare(const std::vector<kv::LargeDelete>& deletes) {
+  std::erase_if(spared_, [this](const kv::LargeDelete& each) {
+    return each.last <= store_->compacted_physically();
+  });
+  spared_.insert(spared_.end(), deletes.begin(), deletes.end());
+}
+
+int64_t StoreSpace::FirstSpared(int64_t after) const {
+  const auto found = std::ranges::upper_bound(spared_, after, {}, &kv::LargeDelete::last);
+  return found == spared_.end() ? INT64_MAX : found->first;
+}
+
+uint64_t StoreSpace::SparedEventBytes() const {
+  const int64_t compacted = store_->compacted_physically();
+  uint64_t bytes = 0;
+  for (auto each = spared_.rbegin(); each != spared_.rend() && each->last > compacted; ++each) {
+    bytes += each->event_bytes;
+  }
+  return bytes;
 }
 
 bool StoreSpace::Admit(uint64_t bytes) {
   if (ChargedBytes() + bytes < quota_) return true;
+  if (postponed_.revision > store_->compacted_physically() &&
+      ChargedBytes() + SparedEventBytes() + bytes < quota_ + postponed_.freed) {
+    return true;
+  }
+  if (ChargedBytes() >= quota_ && bytes < grace_bytes_) {
+    grace_bytes_ -= bytes;
+    return true;
+  }
   rejected_ = std::max(rejected_, bytes);
   return false;
 }

@@ -9,12 +9,14 @@
 #include <memory>
 #include <optional>
 #include <utility>
+#include <vector>
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
 #include "base/executor.h"
 #include "base/time.h"
 #include "kvstore/engine/engine.h"
+#include "kvstore/mvcc/space_survey.h"
 #include "kvstore/store.h"
 #include "server/stages/long_reads.h"
 
@@ -51,13 +53,26 @@ class StoreSpace {
   bool NeedsDiskCheck() const;
 
   // Returns the bytes that count toward the quota. They exclude the delete events of the compacted
-  // revision, because removing those needs a later revision, and so a write.
+  // revision, because removing those needs a later revision, and so a write. They also exclude
+  // SparedEventBytes.
   uint64_t ChargedBytes() const;
   // Returns true if `bytes` more fit into the quota. Otherwise it records the request's size.
   bool Admit(uint64_t bytes);
   // Returns the size of the largest request that was rejected since the last call, or 0.
   uint64_t TakeRejectedBytes() { return std::exchange(rejected_, 0); }
   uint64_t quota_bytes() const { return quota_; }
+
+  // Adds large deletes, in ascending order, whose history may stay although space is short.
+  void Spare(const std::vector<kv::LargeDelete>& deletes);
+  // Returns the first revision of the oldest such delete that ends above `after`, or INT64_MAX.
+  int64_t FirstSpared(int64_t after) const;
+  // Returns the kept bytes of their delete events, until a compaction has removed their values.
+  uint64_t SparedEventBytes() const;
+  // Makes Admit treat the bytes of this postponed compaction as free until it has happened.
+  void SetPostponed(kv::CompactionChoice compaction) { postponed_ = compaction; }
+  // While the history is searched for such deletes, Admit accepts a few writes into a store that is
+  // above its quota, because their events may be the cause.
+  void SetSearching(bool searching) { grace_bytes_ = searching ? quota_ / kFreePartOfQuota : 0; }
 
   // Returns the free disk space beyond the reserve. It is negative if the disk is short.
   int64_t disk_headroom() const { return available_ - static_cast<int64_t>(cleanup_); }
@@ -104,6 +119,9 @@ class StoreSpace {
   Survey survey_;
   bool surveying_ = false;
 
+  std::vector<kv::LargeDelete> spared_;
+  kv::CompactionChoice postponed_;
+  uint64_t grace_bytes_ = 0;
   uint64_t rejected_ = 0;
   int64_t leftover_revision_ = -1;
   uint64_t leftover_bytes_ = 0;  // of that revision's delete events

@@ -9,6 +9,7 @@
 #include "client/ctl/go_text.h"
 #include "client/ctl/mirror/patience.h"
 #include "client/ctl/mirror/tree_keys.h"
+#include "client/ctl/reservation.h"
 #include "client/ctl/tool.h"
 
 namespace conclave::ctl {
@@ -18,6 +19,28 @@ constexpr std::size_t kRestoredPerTxn = 128;  // the default of --max-txn-ops
 constexpr char kRestoredCluster[] = "the cluster";
 constexpr char kSkippedForValue[] = "it exists with another value; --overwrite replaces that";
 constexpr char kSkippedForLease[] = "its lease has ended; --no-lease restores it without one";
+constexpr char kUndeleteSpaceAdvice[] =
+    "; a compaction would erase the rest, so first run `conclavectl snapshot save`, and "
+    "raise --quota-backend-bytes on every member or add disk space";
+
+// Returns true for a key that holds or awaits a lock, an election or a semaphore. Its owner may
+// have released it since, and would then not delete it again.
+bool IsLockKey(std::string_view key, std::int64_t lease) {
+  if (lease == 0) return false;
+  if (key.ends_with(ReservationKey("")) || key.ends_with("/step-down")) return true;
+  const std::string_view id = key.substr(key.find_last_of("/.") + 1);
+  const std::string_view name = key.substr(0, key.size() - id.size());
+  // The clients write a negative ID with a sign, and the lock service without.
+  if (id == fmt::format("{:x}", lease) ||
+      id == fmt::format("{:x}", static_cast<std::uint64_t>(lease))) {
+    return name.ends_with('/') || name.ends_with(".semaphore.");
+  }
+  // An election of npm's etcd3.
+  if (id == std::to_string(lease)) return name.find("election/") != std::string_view::npos;
+  // The RWMutex and the double barrier of etcd's Go recipes use the Unix time in nanoseconds.
+  return id.size() == 19 && id.find_first_not_of("0123456789") == std::string_view::npos &&
+         (name.ends_with("/read/") || name.ends_with("/write/") || name.ends_with("/waiters/"));
+}
 
 }  // namespace
 
@@ -39,6 +62,8 @@ void KeyRestorer::Restore(const wire::RangeResponse& page) {
     const std::int64_t lease = options_.no_lease ? 0 : pair.lease();
     if (existing != existing_.end() && existing->second) {
       ++counts_.unchanged;
+    } else if (IsLockKey(pair.key(), pair.lease())) {
+      PrintKey("skip", pair.key(), "it belongs to a lock or an election");
     } else if (existing != existing_.end() && !options_.overwrite) {
       PrintKey("skip", pair.key(), kSkippedForValue);
     } else if (lease != 0 && !LeaseExists(lease)) {
@@ -94,14 +119,14 @@ bool KeyRestorer::LeaseExists(std::int64_t lease) {
 
 absl::StatusOr<bool> KeyRestorer::Send(const std::vector<Write>& writes) const {
   Patience patience(kRestoredCluster);
-  if (options_.overwrite && writes.size() == 1) {
-    // The largest values fit only into a plain put.
-    const auto put =
-        patience.Call<wire::PutResponse>(cluster_, "KV/Put", writes[0].operation.request_put());
-    if (!put.ok()) return put.status();
-    return true;
-  }
   wire::TxnRequest request;
+  if (options_.source_revision != 0) {
+    // Makes the member reject the transaction if its puts would get that revision compacted.
+    wire::RangeRequest& source = *request.add_failure()->mutable_request_range();
+    source.set_key(writes[0].key);
+    source.set_revision(options_.source_revision);
+    source.set_count_only(true);
+  }
   for (const Write& write : writes) {
     *request.add_success() = write.operation;
     if (options_.overwrite) continue;
@@ -112,8 +137,15 @@ absl::StatusOr<bool> KeyRestorer::Send(const std::vector<Write>& writes) const {
     absent.set_create_revision(0);
   }
   const auto response = patience.Call<wire::TxnResponse>(cluster_, "KV/Txn", request);
-  if (!response.ok()) return response.status();
-  return response->succeeded();
+  if (response.ok()) return response->succeeded();
+  if (!options_.overwrite || writes.size() > 1 || !IsTooLarge(response.status())) {
+    return response.status();
+  }
+  // The largest values fit only into a plain put.
+  const auto put =
+      patience.Call<wire::PutResponse>(cluster_, "KV/Put", writes[0].operation.request_put());
+  if (!put.ok()) return put.status();
+  return true;
 }
 
 void KeyRestorer::Commit(const std::vector<Write>& writes) {
@@ -134,9 +166,11 @@ void KeyRestorer::Commit(const std::vector<Write>& writes) {
   }
   if (!written.ok() && !too_large && !denied && !core::Says(written.status(), "lease not found")) {
     // The write may have been applied, so a retry could not report what this command changed.
+    const bool needs_space = core::IsOutOfSpace(written.status()) && options_.source_revision != 0;
     throw Failure(kError, fmt::format("cannot restore the remaining keys: {}; {} keys were "
-                                      "restored, and repeating the command continues after them",
-                                      Tool::TextOf(written.status()), counts_.restored));
+                                      "restored, and repeating the command continues after them{}",
+                                      Tool::TextOf(written.status()), counts_.restored,
+                                      needs_space ? kUndeleteSpaceAdvice : ""));
   }
   if (writes.size() > 1) {
     const auto middle = writes.begin() + static_cast<std::ptrdiff_t>(writes.size() / 2);

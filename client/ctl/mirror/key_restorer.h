@@ -22,6 +22,7 @@ class KeyRestorer : private BatchedWriter {
     bool overwrite = false;
     bool no_lease = false;
     bool dry_run = false;
+    std::int64_t source_revision = 0;  // in the cluster's own history; 0 for another source
   };
   struct Counts {
     std::int64_t found = 0;

@@ -11,6 +11,7 @@
 #include "kvstore/kv_encoding.h"
 #include "server/api/common/leader_guard.h"
 #include "server/limits/request_elements.h"
+#include "server/stages/pressure_compactor.h"
 
 namespace conclave::server {
 
@@ -83,6 +84,15 @@ absl::Status CheckQuota(const ApiContext& context, const Policy& policy) {
   if (policy.space == 0 || context.node->space().HasRoomFor(policy.space)) return absl::OkStatus();
   SIM_REACHED("api.space.over_quota");
   return kv::ErrNoSpace();
+}
+
+absl::Status CheckSourceRevision(const ApiContext& context, const Policy& policy,
+                                 const etcdserverpb::TxnRequest& request) {
+  if (policy.space == 0 || request.failure_size() != 1) return absl::OkStatus();
+  const etcdserverpb::RangeRequest& source = request.failure(0).request_range();
+  const bool endangers = source.count_only() && source.revision() > 0 &&
+                         context.node->pressure().WouldEndanger(source.revision(), policy.space);
+  return endangers ? kv::ErrNoSpace() : absl::OkStatus();
 }
 
 absl::Status CheckAlarms(const ApiContext& context, const Policy& policy) {

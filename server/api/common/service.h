@@ -150,6 +150,11 @@ void ProposeOnceAndReply(const ApiContext& context, const CallRef& call, kv::Com
   ProposeAndReply<R>(context, call, kind, request, *identity);
 }
 
+// Returns ErrNoSpace if the transaction copies from a revision that its puts would get compacted.
+// Such a transaction's only failure operation counts keys at that revision.
+absl::Status CheckSourceRevision(const ApiContext& context, const Policy& policy,
+                                 const etcdserverpb::TxnRequest& request);
+
 // What is wrong with a request of its kind, whoever sends it.
 template <typename Request>
 absl::Status CheckForm(const ApiContext& context, const Request& request) {
@@ -167,7 +172,12 @@ absl::Status CheckForm(const ApiContext& context, const Request& request) {
 template <typename Request, typename Handle>
 void HandleIfValid(const ApiContext& context, const CallRef& call, const Policy& policy,
                    Request& request, std::string_view bytes, const Handle& handle) {
-  absl::Status status = CheckQuota(context, policy);
+  absl::Status status;
+  if constexpr (std::is_same_v<Request, etcdserverpb::TxnRequest>) {
+    // This comes first, because a request that exceeds the quota starts a compaction.
+    status = CheckSourceRevision(context, policy, request);
+  }
+  if (status.ok()) status = CheckQuota(context, policy);
   if (status.ok()) status = CheckForm(context, request);
   if constexpr (std::is_same_v<Request, etcdserverpb::CompactionRequest>) {
     if (status.ok()) status = CheckSize(context, bytes);

@@ -220,7 +220,7 @@ conclavepb::MemberVitals DiagnosisService::OwnVitals() const {
     reported.set_keys(lease.keys);
     reported.set_percent(lease.percent);
   }
-  vitals.set_kept_bytes(static_cast<int64_t>(node_->store().KeptBytes()));
+  vitals.set_kept_bytes(static_cast<int64_t>(node_->space().store_space().ChargedBytes()));
   const AutoCompactorOptions& compaction = node_->options().auto_compaction;
   vitals.set_auto_compaction(compaction.period > Duration::zero() || compaction.revisions > 0);
   vitals.set_compacts_under_pressure(node_->pressure().enabled());

@@ -5,9 +5,10 @@
 
 import unittest
 
-from cluster import Binary, Cluster
+from cluster import HANG_LIMIT_S, Binary, Cluster
 from e2e.support import rpc
 from e2e.support.ctl import LONG_TTL_S, run_ctl
+from e2e.support.joining import Nodes
 from e2e.support.settings import SERVER
 
 BAD_ARGUMENTS = 128
@@ -68,6 +69,45 @@ class UndeleteTest(unittest.TestCase):
         self.assertEqual(self.stored("lease"), {b"live": 1})
         self.undelete("", "--prefix", "--rev", revision, "--no-lease")
         self.assertEqual(self.stored("lease"), {b"live": 1, b"revoked": 0})
+
+    def test_skips_the_keys_of_locks_and_elections(self) -> None:
+        now = b"1798128000000000000"
+        locks = {26: [b"l/1a", b"l/read/1a", b"l/write/1a", b"l.semaphore.1a", b"election/e/26", b"l/read/" + now, b"l/write/" + now, b"l/waiters/" + now],
+                 -26: [b"l/-1a", b"l/ffffffffffffffe6"], 27: [b"l/1a/step-down", b"l/hold-at-least"]}
+        for lease, keys in locks.items():
+            self.store.call("Lease.LeaseGrant", ID=lease, TTL=LONG_TTL_S)
+            self.put(dict.fromkeys(keys, b""), lease)
+        others = dict.fromkeys([b"1a", b"s/1b", b"s/x1a", b"s.1a", b"s/26", b"s/read/1", b"s/" + now], b"")
+        self.put(others, 26)
+        revision = self.put({b"s/0": b""})
+        for flags in ((), ("--no-lease",)):
+            self.delete_all()
+            self.assertIn('skip "l/1a": it belongs to a lock', self.undelete("", "--prefix", "--rev", revision, *flags))
+            self.assertEqual(self.stored(), others | {b"s/0": b""})
+
+    def test_stops_before_it_gets_its_revision_compacted(self) -> None:
+        for size, count, flags in ((50_000, 140, ()), (700_000, 10, ("--overwrite",))):
+            with Nodes(1, size=1, flags=["--quota-backend-bytes=10000000"]) as nodes:
+                (node,) = nodes.form()
+                self.endpoint, self.store = node.client_url, self.enterContext(rpc.Connection(node.client_address))
+                arguments = ("k", "--prefix", "--rev", self.put({b"k%d" % i: bytes(size) for i in range(count)}), *flags)
+                self.delete_all()
+                self.assertIn("raise --quota-backend-bytes", self.undelete(*arguments, status=1))
+                self.put({b"other": b"1"})
+                node.terminate(HANG_LIMIT_S)
+                node.set_flag("--quota-backend-bytes", 20_000_000)
+                nodes.start([node])
+                node.wait_ready()
+                self.assertRegex(self.undelete(*arguments), f"of {count} keys .* 0 skipped")
+
+    def test_no_put_fails_after_a_delete_whose_events_exceed_the_quota(self) -> None:
+        (node,) = self.enterContext(Nodes(1, size=1, flags=["--quota-backend-bytes=2000000"])).form()
+        self.endpoint, self.store = node.client_url, self.enterContext(rpc.Connection(node.client_address))
+        for batch in range(200):
+            last = self.store.call("KV.Txn", success=[{"request_put": {"key": b"%d/%d" % (batch, i)}} for i in range(100)])
+        self.delete_all()
+        self.put({b"other%d" % i: b"" for i in range(50)})
+        self.assertIn("Restored 100 of 100", self.undelete("7/", "--prefix", "--rev", last.header.revision))
 
     def test_a_value_that_fits_only_a_put_needs_overwrite(self) -> None:
         key = b"k" * 1000  # a transaction has it twice
