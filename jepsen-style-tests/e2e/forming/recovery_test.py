@@ -147,10 +147,8 @@ class RestoreTest(unittest.TestCase):
             old.wipe()
             shutil.copytree(old_data, old.data_dir)
             old.start()
-            rejection = f"cluster ID {old_ids[0]:x}, but the listening member has {founder.ids()[0]:x}"
-            old.wait(lambda: rejection in old.log(), "the rejection")
-            self.assertEqual(old.ids(), old_ids)
-            self.assertEqual(old.request("/readyz")[0], 503)
+            old.wait_waiting(f"has replaced its cluster {old_ids[0]:x}")
+            self.assertTrue(old.has_data())
             self.assertEqual(nodes.ctl("get", "k", via=[founder]), "k\nnew\n")
 
     def test_a_snapshot_on_another_node_than_the_bootstrap_member_creates_no_empty_cluster(self):
