@@ -136,6 +136,8 @@ absl::StatusOr<std::unique_ptr<File>> OpenSnapshotInput(FileSystem& fs, const st
   std::error_code ignored;  // opening reports it
   const std::filesystem::file_status type = std::filesystem::status(path, ignored);
   if (!is_standard_input && std::filesystem::is_directory(type)) {
+    // A folder that cannot be listed may be an archive or a data directory.
+    if (absl::Status s = fs.List(path).status(); !s.ok()) return s;
     return NoSnapshot(name,
                       "it is a directory; name a file from `snapshot save`, or the member/snap/db "
                       "of an etcd data directory with --skip-hash-check");

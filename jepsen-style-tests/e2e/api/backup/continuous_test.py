@@ -208,6 +208,15 @@ class ContinuousBackupTest(unittest.TestCase):
                                   env=backup_environment(), timeout=HANG_LIMIT_S, check=False)
             os.chmod(folder, 0o700)
             self.assertRegex(f"{done.returncode} {done.stderr}", "^1 .*Permission denied", (folder, mode, command))
+        self.member.kill()
+        os.chmod(self.archive, 0)
+        self.addCleanup(os.chmod, self.archive, 0o700)
+        founder = [SERVER, f"--data-dir={self.cluster.directory}/new", f"--listen-client-urls={self.member.client_url}",
+                   f"--advertise-client-urls={self.member.client_url}", f"--listen-peer-urls={self.member.peer_url}",
+                   f"--initial-advertise-peer-urls={self.member.peer_url}", f"--join={self.member.peer_url.removeprefix('http://')}",
+                   "--join-insecure", "--cluster-size=1", f"--bootstrap-from={self.archive}"]
+        done = subprocess.run([*unprivileged, *founder], text=True, capture_output=True, timeout=HANG_LIMIT_S, check=False)
+        self.assertRegex(done.stderr, "--bootstrap-from: .*Permission denied")
 
     def test_prunes_and_exports_the_metrics_of_the_alerts(self):
         with self.agent("--snapshot-every=1s", "--keep=1s") as agent:
