@@ -71,8 +71,8 @@ TEST_F(ReadsTest, AFollowersReadFailsWithItsLeader) {
 TEST_F(ReadsTest, AFollowersReadWithoutAnAnswerFailsInTheEnd) {
   const ReadId read = cluster_.Read(k2);
   cluster_.Drop(k2, k1);
-  cluster_.RunFor(Milliseconds(900));
-  EXPECT_THAT(cluster_.reads_failed, IsEmpty());
+  cluster_.RunFor(Milliseconds(4900));
+  EXPECT_THAT(cluster_.reads_failed, IsEmpty()) << "a slow leader may still respond";
   cluster_.RunFor(Milliseconds(1000));
   EXPECT_THAT(cluster_.reads_failed, ElementsAre(Field(&ReadFailed::read, read)));
   EXPECT_EQ(cluster_.status(k2).leader, k1) << "the leader is none the worse";

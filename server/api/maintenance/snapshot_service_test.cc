@@ -72,7 +72,9 @@ TEST_F(SnapshotServiceTest, IsOfOneRevisionWhateverHappensMeanwhile) {
   call->UnblockOutput();
   const kv::WalkedImage image = Finish(*call);
   EXPECT_EQ(image.buckets.at("key").size(), 3000u);
-  for (const auto& [key, value] : image.buckets.at("meta")) EXPECT_EQ(key, "conclaveCluster");
+  for (const auto& [key, value] : image.buckets.at("meta")) {
+    EXPECT_TRUE(key == "conclaveCluster" || key == "conclaveHistory") << key;
+  }
 }
 
 // The last member of a lost cluster can be saved.

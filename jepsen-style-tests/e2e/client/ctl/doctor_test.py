@@ -190,7 +190,7 @@ class JoiningTest(DoctorTest):
             node.wipe()
         for node in lost:
             node.start()
-        self.expect("critical", {"quorum": "--recover", "members": "n1 is waiting to join: the quorum is lost", "endpoints": ""})
+        self.expect("critical", {"quorum": "--bootstrap-from", "members": "n1 is waiting to join: the quorum is lost", "endpoints": ""})
         rows = json.loads(self.ctl("cluster", "status", "-w", "json").stdout)["nodes"]
         self.assertEqual([row["role"] for row in rows if row["name"] == "n1"], ["voter", "waiting"])
 
