@@ -59,9 +59,11 @@ RaisedRevision RevisionAfterRestore(int64_t known, const RestoreClock& clock) {
     if (!reason.empty()) {
       raised.warning = fmt::format(
           "revisions get 16 digits, which Lua clients such as APISIX round, because {}{}", reason,
-          known >= kFirstLongRevision ? ""
-                                      : "; if no client has a fencing token of that length, you "
-                                        "can restore with --revision-clock=slow instead");
+          known >= kFirstLongRevision
+              ? ""
+              : "; if no client has a fencing token of that length, you "
+                "can restore with --revision-clock=slow instead; otherwise any later restore from "
+                "another source needs --revision-clock=microseconds");
     }
   }
   if (problem.empty() && raised.revision > known) return raised;

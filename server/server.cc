@@ -210,6 +210,7 @@ absl::Status Server::StartMember(uint64_t seed) {
     AddTlsVitals(security_->expiry(), !config_.certs_dir.empty(), vitals);
     vitals.set_history_id(locator_->history().history().id());
     for (const uint64_t id : locator_->history().foreign_peers()) vitals.add_foreign_peers(id);
+    for (const std::string& url : locator_->successor_urls()) vitals.add_successor_urls(url);
     if (copies_) vitals.mutable_kept_copies()->Add(copies_->kept().begin(), copies_->kept().end());
     vitals.set_uses_join(!config_.join.empty());
     vitals.mutable_zookeeper()->set_lacks_auth_method(

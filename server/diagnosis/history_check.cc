@@ -3,6 +3,7 @@
 #include <fmt/ranges.h>
 
 #include <algorithm>
+#include <set>
 
 #include "base/text.h"
 #include "server/diagnosis/checks.h"
@@ -15,6 +16,7 @@ Check HistoryCheck(const ClusterFacts& facts) {
   Check check = Passed(
       "history", id != 0 ? fmt::format("The cluster has the history ID {}.", HexId(id))
                          : "The cluster gets a history ID when all members run 0.5.0 or later.");
+  std::set<std::string> successors;
   for (const MemberFacts& member : facts.members) {
     const auto rejects = [&member](const MemberFacts& other) {
       return other.vitals && std::ranges::count(other.vitals->foreign_peers(), member.id) != 0;
@@ -28,12 +30,23 @@ Check HistoryCheck(const ClusterFacts& facts) {
           "Stop all members, compare their data directories, and recover from the right one "
           "with --bootstrap-from (docs/operations/backup.md).");
     }
-    if (!member.vitals || member.vitals->kept_copies().empty()) continue;
+    if (!member.vitals) continue;
+    successors.insert(member.vitals->successor_urls().begin(),
+                      member.vitals->successor_urls().end());
+    if (member.vitals->kept_copies().empty()) continue;
     AddFinding(check, health::kNotice, member.name,
                fmt::format("{} keeps the data of an earlier cluster in {}.", member.name,
                            fmt::join(member.vitals->kept_copies(), ", ")),
                "It may have writes that this cluster lacks. If you do not need them, delete each "
                "folder with `rm -r` on that machine. The member needs no restart.");
+  }
+  for (const std::string& url : successors) {
+    AddFinding(
+        check, health::kDanger, "",
+        fmt::format("A cluster that was restored from this one runs at {}, so clients of both can "
+                    "hold the same lock.",
+                    url),
+        "If it is a rehearsal, stop it. If it has replaced this cluster, stop these members.");
   }
   return NotCheckedOn(check, MembersWithoutVitals(facts));
 }

@@ -150,6 +150,36 @@ class JoinTest(unittest.TestCase):
             nodes.start(production)
             self.assertEqual(nodes.ctl("get", "k", via=production), "k\nold\n")
 
+    def test_a_rehearsal_on_a_voters_machine_waits_instead_of_joining_production(self):
+        with Nodes(3) as nodes:
+            node = form(nodes)[2]
+            node.kill()
+            os.rename(node.data_dir, f"{nodes.directory}/copy")
+            make_alone(node)
+            node.set_flag("--bootstrap-from", f"{nodes.directory}/copy")
+            node.start()
+            node.wait_waiting("to rehearse, use addresses")
+
+    def test_doctor_names_a_rehearsal_that_comes_to_a_members_address_and_production_continues(self):
+        with Nodes(4) as nodes:
+            *production, dead = form(nodes)
+            copy = nodes[3]
+            nodes.ctl("snapshot", "save", f"{nodes.directory}/snapshot", via=[dead])
+            make_alone(copy)
+            copy.set_flag("--bootstrap-from", f"{nodes.directory}/snapshot")
+            nodes.start([copy])
+            add = {"peerURLs": [copy.peer_url], "isLearner": True}
+            dead.wait(lambda: dead.request("/v3/cluster/member/add", add)[0] == 200, "a learner at the rehearsal's address")
+            dead.wipe()
+            nodes.ctl("cluster", "resize", "2", via=[copy])
+            dead.cluster_flags = [*join_flags([copy, dead]), "--join-insecure", "--name=other"]
+            nodes.start([dead])
+            time.sleep(PEERS_KNOWN_S)
+            diagnosis = nodes.ctl("doctor", via=production, status=8)
+            for node in (copy, dead):
+                self.assertIn(f"restored from this one runs at {node.peer_url}", diagnosis)
+            nodes.ctl("put", "k", "new", via=production)
+
     def test_a_rolled_back_disk_is_noticed_after_a_leader_change(self):
         with Nodes(3) as nodes:
             form(nodes)

@@ -242,7 +242,7 @@ class IdentityTest(unittest.TestCase):
             self.assertEqual(nodes.ctl("get", "k", "--consistency=s", via=[replica]), "k\nlast copy\n")
             diagnosis = nodes.ctl("doctor", via=[replica, *voters], status=8)
             self.assertIn("2 different clusters", diagnosis)
-            self.assertNotIn("--recover", diagnosis)
+            self.assertNotIn("--bootstrap-from", diagnosis)
             voters[0].wait(lambda: blocked_at(voters[0]) == ["n3"], "the replica in the new cluster's roster")
 
     def test_a_replica_follows_a_recovery_although_its_join_lists_a_replaced_machine(self):

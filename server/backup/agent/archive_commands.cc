@@ -26,15 +26,22 @@
 namespace conclave::backup {
 namespace {
 
+// Prints a line, or leaves it for the server to log.
+void ReportLine(const Invocation& invocation, const std::string& line) {
+  const std::string& path = invocation.flags.report;
+  if (path.empty() || !(std::ofstream(path, std::ios::app) << line << '\n' << std::flush))
+    PrintLine(line);
+}
+
 // Returns the result of ChooseTimeline, and warns of each later timeline that it has ignored.
-const Timeline& ChosenTimeline(const std::vector<Timeline>& all, const std::string& choice) {
-  const Timeline& chosen = *Require(ChooseTimeline(all, choice));
+const Timeline& ChosenTimeline(const std::vector<Timeline>& all, const Invocation& invocation) {
+  const Timeline& chosen = *Require(ChooseTimeline(all, invocation.flags.timeline));
   for (const Timeline& each : all) {
     if (&each <= &chosen || !IsOfEmptyCluster(all, each)) continue;
-    PrintLine(
-        fmt::format("Warning: ignoring {}, because its cluster started empty; to use it, "
-                    "append its name to the URL",
-                    each.name()));
+    ReportLine(invocation,
+               fmt::format("Warning: ignoring {}, because its cluster started empty; to use it, "
+                           "append its name to the URL",
+                           each.name()));
   }
   return chosen;
 }
@@ -43,7 +50,7 @@ const Timeline& ChosenTimeline(const std::vector<Timeline>& all, const std::stri
 std::vector<Timeline> NamedTimelines(ObjectStore& store, const Invocation& invocation) {
   std::vector<Timeline> all = Require(ListTimelines(store));
   if (invocation.flags.timeline.empty()) return all;
-  return {ChosenTimeline(all, invocation.flags.timeline)};
+  return {ChosenTimeline(all, invocation)};
 }
 
 // Returns why the newest revision cannot be restored, as far as a listing shows, or "".
@@ -166,13 +173,6 @@ struct RestoredFile {
   int64_t final_revision = 0;
 };
 
-// Prints a line, or leaves it for the server to log.
-void ReportLine(const Invocation& invocation, const std::string& line) {
-  const std::string& path = invocation.flags.report;
-  if (path.empty() || !(std::ofstream(path, std::ios::app) << line << '\n' << std::flush))
-    PrintLine(line);
-}
-
 kv::RevisionClock RevisionClockFlag(const ctl::BackupFlags& flags) {
   const std::optional<kv::RevisionClock> rule = kv::ParseRevisionClock(flags.revision_clock);
   if (rule) return *rule;
@@ -218,7 +218,7 @@ RestoredFile RestoreToFile(const Invocation& invocation, const Workspace& worksp
                            const std::string& path) {
   const auto store = invocation.OpenStore(/*create=*/false, invocation.stopping);
   const std::vector<Timeline> timelines = Require(ListTimelines(*store));
-  const Timeline& timeline = ChosenTimeline(timelines, invocation.flags.timeline);
+  const Timeline& timeline = ChosenTimeline(timelines, invocation);
   const RestorePoint point = Require(FindRestorePoint(*store, timeline, target));
   if (bump.value_or(0) > kv::kRestoredRevisionMax - point.revision) {
     throw ctl::Failure(ctl::kBadArguments, "--bump-revision: the revision would be too large");

@@ -295,7 +295,11 @@ void Autopilot::Tick() {
     const peerpb::JoinRequest& request = entry.second.request;
     if (now - entry.second.heard > WaitOf(*node_, kCandidateListedFor)) return true;
     const peerpb::MemberProcess& process = request.process();
-    if (process.state() == peerpb::MemberProcess::COPY || process.stranded()) return false;
+    if (process.superseded() || process.stranded()) {
+      const auto* const rejoined = OtherMemberAt(members, {entry.first}, request.id());
+      return rejoined != nullptr && IsUp(raft::NodeId(rejoined->id()));
+    }
+    if (process.state() == peerpb::MemberProcess::COPY) return false;
     const auto member = std::ranges::find(members, request.id(), &etcdserverpb::Member::id);
     return member == members.end() ? node_->store().IsRemoved(request.id())
                                    : SharesPeerUrl(*member, request);

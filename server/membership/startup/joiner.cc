@@ -156,10 +156,11 @@ bool Joiner::IsJoinUrl(const std::string& url) const {
 }
 
 // A default name that is an IP address is reused together with the address, so it proves nothing.
+// A node with a backup may be a rehearsal on a member's machine.
 bool Joiner::MatchesSettings(const peerpb::MembersResponse& cluster) const {
   const auto listed = [&](const std::string& url) { return MemberAt(cluster, url) != nullptr; };
   const etcdserverpb::Member* const self = MemberAt(cluster, options_.peer_urls.front());
-  return self != nullptr && self->name() == options_.name &&
+  return !options_.has_backup && self != nullptr && self->name() == options_.name &&
          !Url{"http", options_.name, 0, ""}.CanBind() &&
          std::ranges::all_of(options_.join_urls, listed);
 }
@@ -269,6 +270,13 @@ std::string Joiner::ReasonOfCluster() const {
         "their data, restore a backup with --bootstrap-from or start the replica with --recover",
         cluster, best->address);
   }
+  if (!is_own(message) && options_.has_backup) {
+    return fmt::format(
+        "--bootstrap-from: the member at {} of cluster {} still runs; to replace that cluster, "
+        "stop its members and restart the waiting nodes; to rehearse, use addresses that it does "
+        "not list",
+        best->address, cluster);
+  }
   if (!is_own(message)) {
     return fmt::format(
         "cluster {0} has dialled an address of --join, but --join leads to none of its members; to "
@@ -296,8 +304,11 @@ std::string Joiner::ObstacleOf(const Response& response) const {
     }
     return fmt::format(
         "no cluster was found, and none is created until {} reports that it is "
-        "empty: {}",
-        response.address, error);
+        "empty: {}{}",
+        response.address, error,
+        IsJoinUrl(response.url) ? ""
+                                : "; it is not in --join, so if it is gone for good, stop all "
+                                  "waiting nodes and start them again");
   }
   const peerpb::EmptyNode& node = response.message->empty();
   if (node.id() == id_) return "";
@@ -338,7 +349,7 @@ std::string Joiner::ObstacleToFounding() const {
   if (!former_member.empty()) {
     return fmt::format(
         "no cluster was found, but node {} has been a member of one; to create a "
-        "new cluster, empty that node's data directory and restart it",
+        "new cluster, move that node's data directory away and restart it",
         former_member);
   }
   if (!options_.replica && names.size() < options_.cluster_size) {

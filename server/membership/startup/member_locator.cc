@@ -62,6 +62,7 @@ MemberLocator::MemberLocator(const Parts& parts)
   process_.set_state(copy ? MemberProcess::COPY : MemberProcess::STARTING);
   process_.set_cluster_id(identity_.cluster_id);
   process_.set_instance(parts.instance);
+  process_.set_founder(!identity_.joined() || identity_.original_cluster_id != 0);
   process_.set_explicit_url(config.IsGiven("advertise-host"));
   process_.set_replica(config.replica && !stored_.configuration.IsVoter(identity_.member_id));
   const auto listed = stored_.urls.find(identity_.member_id);
@@ -286,20 +287,26 @@ void MemberLocator::Tick() {
   const bool due =
       round_wanted_ || ticks_ >= kFindTicks || process_.state() == MemberProcess::WAITING;
   // Even with a leader, a member that is not connected may have been recovered.
-  const bool watches = HasLeader() && !process_.replica();
+  const bool watches = HasLeader() && (!process_.replica() || !successor_urls_.empty());
   if ((due || watches) && round_.pending == 0) StartRound(/*only_unconnected=*/!due);
 }
 
 void MemberLocator::StartRound(bool only_unconnected) {
   const raft::Configuration& members =
       node_ != nullptr ? node_->core().configuration() : stored_.configuration;
+  std::set<uint64_t> have_run;
+  for (const etcdserverpb::Member& member : parts_.storage->store->Members()) {
+    if (!member.name().empty()) have_run.insert(member.id());
+  }
   std::map<std::string, Asked> urls;
+  for (const std::string& url : successor_urls_) urls.try_emplace(url);
   for (const std::string& url : only_unconnected ? PeerUrls() : join_urls_) urls[url].join = true;
   for (const auto& [id, listed] : Listed()) {
     const bool self = id == identity_.member_id;
     if (only_unconnected && (self || peers_->ConnectedSince(id))) continue;
     for (const std::string& url : listed) {
-      urls[url].member |= members.Contains(id);
+      urls[url].member |=
+          members.IsVoter(id) || (members.Contains(id) && have_run.contains(id.value()));
       urls[url].voter |= members.IsVoter(id);
     }
   }
@@ -307,7 +314,8 @@ void MemberLocator::StartRound(bool only_unconnected) {
   round_wanted_ = false;
   ticks_ = 0;
   peerpb::JoinRequest request = OwnRequest();
-  for (const auto& entry : urls) {
+  for (auto& entry : urls) {
+    entry.second.url = entry.first;
     request.set_through_join(entry.second.join || identified_);
     parts_.transport->Ask(entry.first, request.SerializeAsString(),
                           [this, alive = alive_, asked = entry.second](const auto& replies) {
@@ -318,7 +326,7 @@ void MemberLocator::StartRound(bool only_unconnected) {
   }
 }
 
-void MemberLocator::OnReply(const JoinTransport::Reply& reply, Asked asked) {
+void MemberLocator::OnReply(const JoinTransport::Reply& reply, const Asked& asked) {
   const bool from_join = asked.join;
   peerpb::JoinResponse response;
   if (!reply.response.ok() || !response.ParseFromString(*reply.response)) {
@@ -327,7 +335,10 @@ void MemberLocator::OnReply(const JoinTransport::Reply& reply, Asked asked) {
     return;
   }
   const MemberProcess other = response.process();
-  if (asked.member && Supersedes(response.history(), history_.history())) {
+  const bool supersedes = Supersedes(response.history(), history_.history());
+  if (supersedes) round_.successor_urls.insert(asked.url);
+  if (supersedes && asked.member) {
+    round_.successor_began_there |= other.founder();
     round_.successor = other.cluster_id();
     ConsiderSuccessor();
   }
@@ -368,6 +379,7 @@ void MemberLocator::LearnMoves(const peerpb::JoinResponse& response, bool from_j
 }
 
 void MemberLocator::FinishRound() {
+  successor_urls_ = round_.successor_urls;
   ConsiderSuccessor();
   if (process_.state() == MemberProcess::COPY) return;
   if (node_ != nullptr) return ConsiderOtherCluster();
@@ -408,15 +420,15 @@ void MemberLocator::ConsiderOtherCluster() {
 }
 
 // The address may be a former member's, which a rehearsal has taken since. So a member that can get
-// the current list from a leader catches up first.
+// the current list from a leader catches up first. A working cluster also ignores a node that has only joined the successor, because only a founder checks that its predecessor is gone.
 void MemberLocator::ConsiderSuccessor() {
   if (round_.successor == 0 || process_.replica() || process_.state() == MemberProcess::COPY)
     return;
   const auto has_leader = [](const auto& response) { return response.process().has_leader(); };
-  const bool is_current =
-      HasLeader() ? node_->may_serve()
+  const bool is_proven =
+      HasLeader() ? node_->may_serve() && round_.successor_began_there
                   : round_.pending == 0 && std::ranges::none_of(round_.responses, has_leader);
-  if (is_current && !SEEDED_BUG(kSuccessorIgnored)) Disqualify(DataMark::kSuperseded);
+  if (is_proven && !SEEDED_BUG(kSuccessorIgnored)) Disqualify(DataMark::kSuperseded);
 }
 
 // Without the mark, this process could serve again while the original or the successor restarts.

@@ -9,6 +9,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -78,6 +79,8 @@ class MemberLocator {
 
   // Completes the response to a request with `locate`.
   void Locate(const peerpb::JoinRequest& request, peerpb::JoinResponse response, Located done);
+  // Returns the addresses of successors that were no reason to stop, because they may be rehearsals.
+  const std::set<std::string>& successor_urls() const { return successor_urls_; }
   // Returns the URLs at which to dial each member, and those that this member announces.
   UrlsByMember Urls() const;
   // Returns why a member that announces `urls` may not connect, or else an empty string.
@@ -102,12 +105,15 @@ class MemberLocator {
     // A member of another cluster that has a leader, and responded at an address of --join.
     std::optional<peerpb::MemberProcess> other_cluster = {};
     uint64_t successor = 0;  // the ID of a cluster that supersedes this one, at a member's address
+    bool successor_began_there = false;
+    std::set<std::string> successor_urls = {};  // including those that are no member's
   };
 
   // What an address is to this member.
   struct Asked {
+    std::string url;
     bool join = false;
-    bool member = false;
+    bool member = false;  // a voter, or another member that has run
     bool voter = false;
   };
 
@@ -125,7 +131,7 @@ class MemberLocator {
 
   void Tick();
   void StartRound(bool only_unconnected = false);
-  void OnReply(const JoinTransport::Reply& reply, Asked asked);
+  void OnReply(const JoinTransport::Reply& reply, const Asked& asked);
   void LearnMoves(const peerpb::JoinResponse& response, bool from_join);
   void FinishRound();
   void ConsiderOtherCluster();
@@ -146,6 +152,7 @@ class MemberLocator {
   std::map<raft::NodeId, Move> moves_;
   CallerCheck caller_check_{parts_.transport};
   Round round_;
+  std::set<std::string> successor_urls_;
   std::string stranded_;  // the last reason that was reported
   bool round_wanted_ = false;
   int ticks_ = 0;  // without a leader, since the last round began

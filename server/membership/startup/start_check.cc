@@ -69,7 +69,8 @@ std::string ReasonToWait(const peerpb::JoinRequest& request) {
     return fmt::format(
         "this node has stopped serving and keeps its data, because a restore or recovery has "
         "replaced its cluster {}; to use it in the new cluster, move its data directory away and "
-        "{}",
+        "{}; if that was only a rehearsal, stop it, delete the file member/superseded here and "
+        "restart this node",
         HexId(process.cluster_id()),
         request.peer_urls().empty() ? "add it with conclavectl member add" : "restart it");
   }

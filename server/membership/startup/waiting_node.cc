@@ -171,6 +171,10 @@ absl::StatusOr<Identity> WaitForCluster(const ServerConfig& config, FileSystem& 
   Log(LogLevel::kInfo, identity->joined() ? "joining the cluster" : "creating a new cluster",
       {{"cluster", HexId(identity->cluster_id)}, {"member", HexId(identity->member_id)}});
   reserved->reset();
+  if (identity->joined() && !config.bootstrap_from.empty()) {
+    Log(LogLevel::kWarn,
+        "--bootstrap-from: ignored on this node, because --join leads to a cluster");
+  }
   if (!identity->joined() && !config.bootstrap_from.empty()) {
     status = BootstrapFrom(config, *identity, fs, loop, options.stop_wanted);
     if (!status.ok()) return status;
