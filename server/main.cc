@@ -351,22 +351,21 @@ class MemberRun {
 };
 
 // With --join, a member that was removed or rolled back starts over as a node without data.
-int Serve(const ServerConfig& config, const Environment& environment, StopOnSignal& signals) {
+absl::Status Serve(const ServerConfig& config, const Environment& environment,
+                   StopOnSignal& signals) {
   while (!signals.received()) {
     {
       MemberRun run(config, environment, &signals);
-      if (absl::Status status = run.Run(); !status.ok()) return Fail(status);
+      if (absl::Status status = run.Run(); !status.ok()) return status;
       if (run.next() == MemberRun::Next::kExit) break;
       if (run.next() == MemberRun::Next::kRestart) continue;
     }
     PosixFileSystem file_system;
-    if (absl::Status status = DataDir::MoveAside(file_system, config); !status.ok()) {
-      return Fail(status);
-    }
+    if (absl::Status status = DataDir::MoveAside(file_system, config); !status.ok()) return status;
     Log(LogLevel::kWarn, "moved the removed member's data aside until this node has rejoined",
         {{"to", config.data_dir + "/removed"}});
   }
-  return 0;
+  return absl::OkStatus();
 }
 
 int Main(const std::vector<std::string>& arguments) {
@@ -404,12 +403,12 @@ int Main(const std::vector<std::string>& arguments) {
   Log(LogLevel::kInfo, "starting Conclave",
       {{"version", ConclaveVersion()}, {"commit", ConclaveCommit()}});
   for (const std::string& warning : parsed->warnings) Log(LogLevel::kWarn, warning);
-  if (absl::Status status = TakeDiscoveredMembers(file_system, parsed->config); !status.ok()) {
-    return Fail(status);
-  }
-  WarnIfBootstrapIgnored(parsed->config, file_system);
+  absl::Status result = TakeDiscoveredMembers(file_system, parsed->config);
   ListenOnIpv6IfNeeded(parsed->config);
-  return Serve(parsed->config, environment, signals);
+  if (result.ok()) result = Serve(parsed->config, environment, signals);
+  if (result.ok()) return 0;
+  (*log)->Flush(Seconds(1));  // so that the error is the last line
+  return Fail(result);
 }
 
 }  // namespace
