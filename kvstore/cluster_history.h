@@ -1,4 +1,5 @@
-// The store's record of the history that its data belongs to.
+// The store's record of the history that its data belongs to (docs/internals/peer-protocol.md,
+// "Histories"). Any thread.
 #pragma once
 
 #include <algorithm>

@@ -1,4 +1,5 @@
-// Adapts the fixed waits for a peer to a slow network.
+// Adapts the fixed waits for a peer to a slow network, for which the operator has raised the
+// election timeout. A pure function.
 #pragma once
 
 #include <algorithm>

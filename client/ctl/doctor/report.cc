@@ -23,8 +23,8 @@ const wire::DiagnosisResponse* DiagnosisOf(const Observations& seen, const Membe
 void CheckOneCluster(const Observations& seen, Check& check) {
   constexpr const char* kRemedy =
       "Name the members of one cluster only in --endpoints. If these nodes should form one "
-      "cluster, stop their clients, because each has different data. Keep one, and empty the "
-      "others' data directories before they join it.";
+      "cluster, stop their clients, because each has different data. Keep one, and move the "
+      "others' data directories away before they join it.";
   std::map<std::uint64_t, std::vector<std::string>> endpoints_by_cluster;
   std::map<std::pair<std::uint64_t, std::uint64_t>, const MemberSample*> first_by_member;
   for (const MemberSample& sample : seen.samples) {

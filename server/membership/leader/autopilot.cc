@@ -420,8 +420,7 @@ ClusterView Autopilot::View() const {
                    .join_urls = options_.join_urls,
                    .kept_bytes = node_->store().KeptBytes(),
                    .quota_bytes = node_->options().space.quota_bytes,
-                   .disk_bytes = node_->engine().SizeBytes() + node_->engine().MergeBytes(),
-                   .lost_disk_after = WaitOf(*node_, kLostDiskAfter)};
+                   .disk_bytes = node_->engine().SizeBytes() + node_->engine().MergeBytes()};
   for (etcdserverpb::Member& member : node_->store().Members()) {
     const raft::NodeId id(member.id());
     const auto outage = unreachable_for_.find(member.id());

@@ -47,17 +47,17 @@ const MemberView* DeadVoter(const ClusterView& cluster, const MemberView* only) 
 }
 
 // The node has no data, but the member list has `old` at its address.
-Admission ReplaceLostDisk(const MemberView& old, const peerpb::JoinRequest& node, Duration after) {
+Admission ReplaceLostDisk(const MemberView& old, const peerpb::JoinRequest& node) {
   const std::string member = DescribeMember(old.member);
   if (node.replica() && !old.member.islearner()) {
     return {Kind::kWait, fmt::format("the voter {} has the same peer URL as this replica; remove "
                                      "that member, or start this node without --replica",
                                      member)};
   }
-  if (old.connected || old.unreachable_for < after) {
+  if (old.connected || old.unreachable_for < kLostDiskAfter) {
     return {Kind::kWait, fmt::format("member {} has the same peer URL; this node replaces it once "
-                                     "it has been unreachable for {}s",
-                                     member, after / Seconds(1))};
+                                     "it has been unreachable for 5s",
+                                     member)};
   }
   if (!old.removable) {
     return {Kind::kWait,
@@ -134,12 +134,11 @@ Admission Admit(const ClusterView& cluster, const peerpb::JoinRequest& node) {
   }
   const MemberView* namesake = nullptr;
   for (const MemberView& view : cluster.members) {
-    if (SharesPeerUrl(view.member, node))
-      return ReplaceLostDisk(view, node, cluster.lost_disk_after);
+    if (SharesPeerUrl(view.member, node)) return ReplaceLostDisk(view, node);
     if (view.member.name() == node.name()) namesake = &view;
   }
   if (namesake != nullptr && !namesake->connected && IsListedByHostName(namesake->member, node)) {
-    return ReplaceLostDisk(*namesake, node, cluster.lost_disk_after);
+    return ReplaceLostDisk(*namesake, node);
   }
   const std::vector<VoterHealth> voters = ListedVoters(cluster);
   const bool vacancy = voters.size() < cluster.roster.size;

@@ -38,7 +38,6 @@ struct ClusterView {
   uint64_t kept_bytes = 0;
   uint64_t quota_bytes = 0;  // 0: none
   uint64_t disk_bytes = 0;   // for its files and their merges
-  Duration lost_disk_after = kLostDiskAfter;
 };
 
 // The leader's answer to a node that asks to join.

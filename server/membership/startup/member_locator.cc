@@ -420,7 +420,8 @@ void MemberLocator::ConsiderOtherCluster() {
 }
 
 // The address may be a former member's, which a rehearsal has taken since. So a member that can get
-// the current list from a leader catches up first. A working cluster also ignores a node that has only joined the successor, because only a founder checks that its predecessor is gone.
+// the current list from a leader catches up first. A working cluster also ignores a node that has
+// only joined the successor, because only a founder checks that its predecessor is gone.
 void MemberLocator::ConsiderSuccessor() {
   if (round_.successor == 0 || process_.replica() || process_.state() == MemberProcess::COPY)
     return;

@@ -79,14 +79,15 @@ class MemberLocator {
 
   // Completes the response to a request with `locate`.
   void Locate(const peerpb::JoinRequest& request, peerpb::JoinResponse response, Located done);
-  // Returns the addresses of successors that were no reason to stop, because they may be rehearsals.
+  // Returns the addresses of successors that did not stop this member, such as rehearsals.
   const std::set<std::string>& successor_urls() const { return successor_urls_; }
   // Returns the URLs at which to dial each member, and those that this member announces.
   UrlsByMember Urls() const;
   // Returns why a member that announces `urls` may not connect, or else an empty string.
   // `connected` has the URLs of its open connection, if any.
   std::string ReasonToReject(raft::NodeId member, const PeerUrls& urls, const PeerUrls& connected);
-  // Dials back a member that announces `urls` (CallerCheck) unless `instance` is 0, and then checks its claim (HistoryGuard).
+  // Dials back a member that announces `urls` (CallerCheck) unless `instance` is 0, and then
+  // checks its claim (HistoryGuard).
   void CheckCaller(raft::NodeId member, uint64_t instance, const PeerUrls& urls,
                    const std::string& claim, CallerCheck::Done done);
 

@@ -1,4 +1,5 @@
-// Asks the other members before --recover takes effect, because a recovery stops them.
+// Asks the other members before --recover takes effect, because a recovery stops them. On the main
+// thread, before the member starts.
 #pragma once
 
 #include "absl/status/statusor.h"

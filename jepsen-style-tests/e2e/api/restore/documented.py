@@ -98,7 +98,10 @@ def the_examples_of_the_settings_file_form_a_cluster(site: Site) -> None:
 def wait_voting(machines: list[Machine]) -> None:
     for machine in machines:
         command = f"curl -fsS http://{machine.address}:2381/readyz"
-        wait_until(lambda: machine.shell(command).returncode == 0, HANG_LIMIT_S, f"{machine.name} to vote", every_s=0.25)  # noqa: B023
+        try:
+            wait_until(lambda: machine.shell(command).returncode == 0, HANG_LIMIT_S, f"{machine.name} to vote", every_s=0.25)  # noqa: B023
+        except TimeoutError as error:
+            raise machine.failure(str(error)) from None
 
 
 def three_steps_deploy_a_secure_cluster(site: Site, machines: list[Machine]) -> None:
