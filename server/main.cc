@@ -405,6 +405,7 @@ int Main(const std::vector<std::string>& arguments) {
   for (const std::string& warning : parsed->warnings) Log(LogLevel::kWarn, warning);
   absl::Status result = TakeDiscoveredMembers(file_system, parsed->config);
   ListenOnIpv6IfNeeded(parsed->config);
+  WarnIfBootstrapIgnored(parsed->config, file_system);
   if (result.ok()) result = Serve(parsed->config, environment, signals);
   if (result.ok()) return 0;
   (*log)->Flush(Seconds(1));  // so that the error is the last line

@@ -166,6 +166,7 @@ absl::Status Server::StartPeers(uint64_t seed) {
   };
   options.removed = [this] {
     guard_->Isolate();  // it could still commit writes with other removed members
+    locator_->OnRemovedByPeer();
     EndRemoved("its peers");
   };
   options.reason_to_reject = std::bind_front(&MemberLocator::ReasonToReject, locator_);

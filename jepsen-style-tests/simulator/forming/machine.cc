@@ -360,14 +360,14 @@ void Machine::StartMember() {
   const auto is_removed = [store = process.storage.store.get()](raft::NodeId id) {
     return store->IsRemoved(id.value());
   };
-  process.links =
-      std::make_unique<Links>(world_, index_, &process.lane,
-                              LinksOptions{identity.cluster_id, identity.member_id, is_removed,
-                                           [this] {
-                                             process_->guard->Isolate();
-                                             OnRemoved();
-                                           },
-                                           process.locator.get()});
+  const auto removed = [this] {
+    process_->guard->Isolate();
+    if (!process_->removed) process_->locator->OnRemovedByPeer();
+    OnRemoved();
+  };
+  process.links = std::make_unique<Links>(world_, index_, &process.lane,
+                                          LinksOptions{identity.cluster_id, identity.member_id,
+                                                       is_removed, removed, process.locator.get()});
   process.guard = std::make_unique<server::RollbackGuard>(process.links.get());
   server::MemberOptions options;
   options.node.cluster_id = identity.cluster_id;

@@ -107,8 +107,8 @@ void RunRecoverySeeds(uint64_t first, uint64_t count) {
   }
 }
 
-TEST(RecoveryTest, OldVotersStopAndReplicasFollow) { RunRecoverySeeds(1, 8); }
-TEST(RecoveryFull, OldVotersStopAndReplicasFollow) { RunRecoverySeeds(1001, Scaled(200)); }
+TEST(RecoveryTest, OldVotersStopAndReplicasFollow) { RunRecoverySeeds(1001, 8); }
+TEST(RecoveryFull, OldVotersStopAndReplicasFollow) { RunRecoverySeeds(1009, Scaled(200)); }
 
 TEST(RecoveryTest, TheCheckerFindsVotersThatIgnoreTheirSuccessor) {
   const WithSeededBug with(SeededBug::kSuccessorIgnored);

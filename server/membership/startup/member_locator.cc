@@ -310,7 +310,9 @@ void MemberLocator::StartRound(bool only_unconnected) {
       urls[url].voter |= members.IsVoter(id);
     }
   }
-  round_ = {.pending = urls.size(), .voters_incomplete = node_ == nullptr};
+  round_ = {.pending = urls.size(),
+            .only_unconnected = only_unconnected,
+            .voters_incomplete = node_ == nullptr};
   round_wanted_ = false;
   ticks_ = 0;
   peerpb::JoinRequest request = OwnRequest();
@@ -342,6 +344,7 @@ void MemberLocator::OnReply(const JoinTransport::Reply& reply, const Asked& aske
     round_.successor = other.cluster_id();
     ConsiderSuccessor();
   }
+  if (round_.only_unconnected) return;
   if (!IsOfHistory(response, history_.history())) {
     const bool newest =
         !round_.other_cluster || other.revision() > round_.other_cluster->revision();
@@ -427,9 +430,30 @@ void MemberLocator::ConsiderSuccessor() {
     return;
   const auto has_leader = [](const auto& response) { return response.process().has_leader(); };
   const bool is_proven =
-      HasLeader() ? node_->may_serve() && round_.successor_began_there
-                  : round_.pending == 0 && std::ranges::none_of(round_.responses, has_leader);
+      HasLeader() || round_.only_unconnected
+          ? node_->may_serve() && round_.successor_began_there
+          : round_.pending == 0 && std::ranges::none_of(round_.responses, has_leader);
   if (is_proven && !SEEDED_BUG(kSuccessorIgnored)) Disqualify(DataMark::kSuperseded);
+}
+
+// The process exits soon, so it cannot wait for a round in progress.
+void MemberLocator::OnRemovedByPeer() {
+  if (uses_join() || SEEDED_BUG(kSuccessorIgnored)) return;
+  const auto check = [this, alive = alive_](const std::vector<JoinTransport::Reply>& replies) {
+    for (const JoinTransport::Reply& reply : replies) {
+      peerpb::JoinResponse response;
+      if (*alive && !superseded() && response.ParseFromString(reply.response.value_or("")) &&
+          Supersedes(response.history(), history_.history())) {
+        Disqualify(DataMark::kSuperseded);
+      }
+    }
+  };
+  peerpb::JoinRequest probe;
+  probe.set_locate(true);
+  for (const auto& [id, urls] : Listed()) {
+    for (const std::string& url : urls)
+      parts_.transport->Ask(url, probe.SerializeAsString(), check);
+  }
 }
 
 // Without the mark, this process could serve again while the original or the successor restarts.

@@ -90,6 +90,8 @@ class MemberLocator {
   // checks its claim (HistoryGuard).
   void CheckCaller(raft::NodeId member, uint64_t instance, const PeerUrls& urls,
                    const std::string& claim, CallerCheck::Done done);
+  // Call it when a peer reports this member's removal, which --force-new-cluster may have caused.
+  void OnRemovedByPeer();
 
  private:
   // An accepted address that is not in the member list yet.
@@ -100,6 +102,7 @@ class MemberLocator {
   };
   struct Round {
     size_t pending = 0;
+    bool only_unconnected = false;  // it began with a leader, and only looks for a successor
     std::vector<peerpb::JoinResponse> responses = {};  // of this cluster's other members
     bool join_incomplete = false;                      // an address of --join did not respond
     bool voters_incomplete = false;                    // likewise, the address of a listed voter

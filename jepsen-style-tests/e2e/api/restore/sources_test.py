@@ -67,6 +67,9 @@ class SourcesTest(unittest.TestCase):
         self.assertIn("need an archive", dry_run(self.source, "--bootstrap-revision=2", status=1))
         first = self.restore(self.source)
         self.assertEqual(contents(self.source), before)
+        self.node.kill()
+        self.nodes.form()
+        self.node.wait(lambda: "--bootstrap-from: ignored" in self.node.log(), "the warning about the forgotten flag")
 
         # Unlike the first WAL, this one does not begin with an empty store.
         self.nodes.ctl("put", "k", "later")
