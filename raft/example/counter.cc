@@ -2,11 +2,13 @@
 //
 //   counter 1 data1 localhost:7001 localhost:7002 localhost:7003
 //
-// Then type `add 5`, `get` or `status` into any of them.
+// Then type `add 5`, `get` or `status` into any of them. Behind a proxy, set COUNTER_LISTEN to the
+// address that the process listens on.
 #include <conclave/raft.h>
 
 #include <charconv>
 #include <cstdint>
+#include <cstdlib>
 #include <iostream>
 #include <string>
 #include <string_view>
@@ -73,6 +75,7 @@ int main(int argc, char** argv) {
   std::from_chars(id.data(), id.data() + id.size(), options.id);
   options.directory = argv[2];
   for (int i = 3; i < argc; ++i) options.members[i - 2] = argv[i];
+  if (const char* listen = std::getenv("COUNTER_LISTEN")) options.listen = listen;
   options.snapshot_every = 100;  // few, so that you can watch snapshots
   options.log = [](std::string_view line) { std::cerr << std::string(line) + '\n'; };
 

@@ -8,7 +8,7 @@ from collections.abc import Callable
 
 from cluster import interceptor
 from cluster.binary import Binary
-from cluster.links import CLIENTS, RELAY, ClientProgram, Impact, Links
+from cluster.links import CLIENTS, RELAY, ClientProgram, Impact, Links, MemberUse
 from cluster.member import Member
 from cluster.power_loss import roll_back
 from cluster.preload import LIBRARY, Preload
@@ -18,7 +18,7 @@ from cluster.waiting import HANG_LIMIT_S, wait_until
 ENDS_WITHIN_S = 0.5  # after an error of its disk
 
 LINK_FAULTS = ("cut", "delay", "slow", "lose", "cut_clients", "delay_clients", "reset", "lose_answers",
-               "cut_program", "disconnect_program", "lose_program_answers")
+               "cut_program", "disconnect_program", "lose_program_answers", "partition_program")
 DISK_FAULTS = ("slow_disk", "full_disk", "fail_disk")
 CLOCK_FAULTS = ("set_clock",)
 RATES = (0.1, 10.0)
@@ -55,7 +55,19 @@ class Faults:
 
     def forward_zookeeper(self, member: Member, port: int, listens_at: int) -> None:
         """Puts the relay at `port`, in front of the member's ZooKeeper listener. Faults of clients then reach its connections."""
-        self._relay("cut_clients").forward_zookeeper(member.name, (port, listens_at))
+        self._relay("cut_clients").forward_one("zookeeper", member.name, (port, listens_at))
+
+    def forward_client(self, name: str, member: Member, port: int, listens_at: int, zookeeper: bool = False) -> None:
+        """Puts the relay at `port`, in front of a listener of the member. All connections there belong to `NamedClient(name)`."""
+        self._relay("cut_program").forward_one("zookeeper" if zookeeper else "clients", member.name, (port, listens_at), name)
+
+    def forward_program(self, name: str, port: int, listens_at: int) -> None:
+        """Puts the relay at `port`, in front of a program's own listener."""
+        self._relay("partition_program").forward_one("programs", name, (port, listens_at))
+
+    def track(self, program: ClientProgram) -> None:
+        """Identifies the program's connections even while it has no fault, which `use_of` and `partition_program` need."""
+        self._relay("cut_program").set_session(program.name, program.pid)
 
     def forward_peers(self, member: Member, unused_port: int) -> None:
         """Puts the relay in front of a member's new peer port. The relay needs one more free port for that."""
@@ -170,8 +182,16 @@ class Faults:
         """Members execute the program's requests, but each answer is discarded and its connection is then reset."""
         self._change_program("lose_program_answers", program, begins, "gets no answers", "loses_answers")
 
+    def partition_program(self, program: ClientProgram, begins: bool = True) -> None:
+        """Cuts the program off from the tracked programs without this fault, at the ports of `forward_program`."""
+        self._change_program("partition_program", program, begins, "is cut off from its peers", "partitioned")
+
+    def use_of(self, program: str) -> MemberUse:
+        """Returns the members that the tracked program of this name has used."""
+        return self._relay("cut_program").use_of(program)
+
     def take_impact(self, program: str) -> Impact:
-        """Returns what these three faults have done to the program of this name since the last call."""
+        """Returns what these faults have done to the program of this name since the last call."""
         return self._relay("cut_program").take_impact(program)
 
     def _change_program(self, fault: str, program: ClientProgram, begins: bool, how: str, switch: str) -> None:

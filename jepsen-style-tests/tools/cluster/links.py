@@ -17,8 +17,8 @@ CLIENTS = "clients"  # the other end of links to client ports
 
 
 class ClientProgram(Protocol):
-    """A client that leads a session, whose processes all count as the program. At each start it calls `on_start`, if that is set:
-    with 0 before the process exists, and then with its pid."""
+    """A client that leads a session, whose processes and their descendants count as the program. At each start it calls `on_start`,
+    if that is set: with 0 before the process exists, and then with its pid."""
 
     name: str
     on_start: Callable[[int], None] | None
@@ -26,6 +26,23 @@ class ClientProgram(Protocol):
     @property
     def pid(self) -> int:
         """The pid of its latest process."""
+
+
+@dataclasses.dataclass
+class NamedClient:
+    """A ClientProgram that the relay knows by its own ports, and not by its process."""
+
+    name: str
+    on_start: Callable[[int], None] | None = None
+    pid: int = -1
+
+
+@dataclasses.dataclass(frozen=True)
+class MemberUse:
+    """The members that a program has been connected to."""
+
+    unused_s: dict[str, float]  # by member, the time since its last connection was closed; 0 while one is open
+    latest: str  # the member that it used last, or ""
 
 
 @dataclasses.dataclass(frozen=True)
@@ -36,6 +53,7 @@ class Impact:
     disconnected: bool
     lost_answers: bool
     unanswered: bytes  # the first bytes that it sent on connections that lost answers
+    partitioned: bool = False
 
 
 class Links:
@@ -73,9 +91,9 @@ class Links:
         """Listens on the first port of each pair, and forwards its connections to the second. Raises OSError."""
         self._tell({"do": "add", "member": member, "clients": clients, "peers": peers})
 
-    def forward_zookeeper(self, member: str, clients: tuple[int, int]) -> None:
-        """Does the same for the member's ZooKeeper port."""
-        self._tell({"do": "add_zookeeper", "member": member, "clients": clients})
+    def forward_one(self, kind: str, listener: str, ports: tuple[int, int], client: str = "") -> None:
+        """Does the same for one port, for "clients", "zookeeper" or "programs". All its connections belong to `client`, if that is given."""
+        self._tell({"do": "add", "member": listener, kind: ports, "client": client})
 
     def stand_before(self, member: Member, for_clients: int, for_member: int) -> None:
         """Takes two ports: from now on clients reach the member through `for_clients`, and the other members through the port
@@ -93,22 +111,28 @@ class Links:
         self._tell({"do": "link", "from": source, "to": target} | faults)
 
     def change_program(self, program: ClientProgram, fault: str, begins: bool) -> bool:
-        """Begins or ends a fault of a program: cut, disconnected or loses_answers. Faults that overlap are counted. Returns true if
-        the fault is in force afterwards."""
+        """Begins or ends a fault of a program: cut, disconnected, loses_answers or partitioned. Faults that overlap are counted.
+        Returns true if the fault is in force afterwards."""
         faults = self._program_faults[program.name]
         faults[fault] = max(0, faults[fault] + (1 if begins else -1))
-        program.on_start = functools.partial(self._set_session, program.name)
-        self._set_session(program.name, program.pid)
+        program.on_start = functools.partial(self.set_session, program.name)
+        self.set_session(program.name, program.pid)
         return faults[fault] > 0
 
-    def _set_session(self, program: str, session: int) -> None:
+    def set_session(self, program: str, session: int) -> None:
+        """Attributes the connections of this session and its descendants to the program."""
         faults = {fault: count > 0 for fault, count in self._program_faults[program].items()}
         self._tell({"do": "program", "name": program, "session": session} | faults)
 
     def take_impact(self, program: str) -> Impact:
         """Returns what the program's faults have done since the last call."""
         said = self._tell({"do": "take_impact", "name": program})
-        return Impact(said["cut"], said["disconnected"], said["lost_answers"], base64.b64decode(said["unanswered"]))
+        return Impact(said["cut"], said["disconnected"], said["lost_answers"], base64.b64decode(said["unanswered"]), said["partitioned"])
+
+    def use_of(self, program: str) -> MemberUse:
+        """Returns the members that the program has used since its session was set."""
+        said = self._tell({"do": "use", "name": program})
+        return MemberUse({member: ms / 1000 for member, ms in said["unused_ms"].items()}, said["latest"])
 
     def reset(self, member: str) -> None:
         """Resets the member's present connections."""

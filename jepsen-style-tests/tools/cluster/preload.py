@@ -12,6 +12,8 @@ _SETTINGS = struct.Struct("=qIIqqqd")
 _HEADER = struct.Struct("=Qq")
 _NUMBER = struct.Struct("=Q")
 _JOURNAL_ERROR_AT = _HEADER.size + 2 * _SETTINGS.size
+_HITS_AT = _JOURNAL_ERROR_AT + _NUMBER.size
+_HITS = struct.Struct("=4Q")
 
 
 @dataclasses.dataclass
@@ -51,7 +53,7 @@ class Preload:
         self._settings = Settings()
         self._changes = 0
         self._file = os.open(control_file, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
-        os.ftruncate(self._file, _JOURNAL_ERROR_AT + _NUMBER.size)
+        os.ftruncate(self._file, _HITS_AT + _HITS.size)
         self.journal = os.path.abspath(f"{control_file}.journal")  # for power_loss.py
         self.environment = {"PRELOADED_FAULTS": control_file, "PRELOADED_FAULTS_DIRECTORY": os.path.realpath(data_dir)}
         if library is not None:
@@ -60,6 +62,10 @@ class Preload:
 
     def close(self) -> None:
         os.close(self._file)
+
+    def hits(self) -> dict[str, int]:
+        """Returns how many calls each fault has affected so far."""
+        return dict(zip(("slow-disk", "full-disk", "fail-disk", "clock"), _HITS.unpack(os.pread(self._file, _HITS.size, _HITS_AT)), strict=True))
 
     def check_journal(self) -> None:
         """Raises OSError if the library could not record a change in the undo journal."""

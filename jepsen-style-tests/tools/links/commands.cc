@@ -20,17 +20,25 @@ using Ports = std::pair<uint16_t, uint16_t>;
 constexpr int64_t kDelayMsMax = 60'000;
 
 absl::Status Add(const json& command, Relay* relay) {
+  using enum Relay::PortKind;
   const std::string member = command.at("member");
-  const Ports clients = command.at("clients").get<Ports>();
-  const Ports peers = command.at("peers").get<Ports>();
-  const auto added = relay->AddClientPort(member, clients.first, clients.second);
-  if (!added.ok()) return added.status();
-  return relay->AddPeerPort(member, peers.first, peers.second).status();
+  for (const auto& [field, kind] : {std::pair("clients", kForClients),
+                                    {"peers", kForPeers},
+                                    {"zookeeper", kForZooKeeper},
+                                    {"programs", kForPrograms}}) {
+    if (!command.contains(field)) continue;
+    const auto [port, listens_at] = command.at(field).get<Ports>();
+    const auto added = relay->AddPort(kind, member, port, listens_at, command.value("client", ""));
+    if (!added.ok()) return added.status();
+  }
+  return absl::OkStatus();
 }
 
-absl::Status AddZooKeeper(const json& command, Relay* relay) {
-  const Ports clients = command.at("clients").get<Ports>();
-  return relay->AddZooKeeperPort(command.at("member"), clients.first, clients.second).status();
+void ReportUse(const json& command, Relay* relay, json* answer) {
+  const MemberUse use = relay->UseOf(command.at("name"));
+  (*answer)["latest"] = use.latest;
+  json& unused = (*answer)["unused_ms"] = json::object();
+  for (const auto& [member, duration] : use.unused_for) unused[member] = ToMilliseconds(duration);
 }
 
 void TakeImpact(const json& command, Relay* relay, json* answer) {
@@ -38,6 +46,7 @@ void TakeImpact(const json& command, Relay* relay, json* answer) {
   (*answer)["cut"] = impact.cut;
   (*answer)["disconnected"] = impact.disconnected;
   (*answer)["lost_answers"] = impact.lost_answers;
+  (*answer)["partitioned"] = impact.partitioned;
   (*answer)["unanswered"] = absl::Base64Escape(impact.unanswered);
 }
 
@@ -61,7 +70,6 @@ absl::Status Change(const json& command, Relay* relay) {
 absl::Status Run(const json& command, Relay* relay, json* answer) {
   const std::string what = command.at("do");
   if (what == "add") return Add(command, relay);
-  if (what == "add_zookeeper") return AddZooKeeper(command, relay);
   if (what == "link") return Change(command, relay);
   if (what == "process") {
     relay->SetProcess(command.at("member"), command.at("pid"));
@@ -69,9 +77,12 @@ absl::Status Run(const json& command, Relay* relay, json* answer) {
     relay->SetProgram(command.at("name"), command.at("session"),
                       {.cut = command.value("cut", false),
                        .disconnected = command.value("disconnected", false),
-                       .loses_answers = command.value("loses_answers", false)});
+                       .loses_answers = command.value("loses_answers", false),
+                       .partitioned = command.value("partitioned", false)});
   } else if (what == "take_impact") {
     TakeImpact(command, relay, answer);
+  } else if (what == "use") {
+    ReportUse(command, relay, answer);
   } else if (what == "reset") {
     relay->Reset(command.at("member"));
   } else if (what == "heal") {

@@ -2,19 +2,21 @@
 // relay's lane.
 //
 // {"do":"add","member":"m0","clients":[P,Q],"peers":[R,S]}
-//     takes connections at port P for Q, where the member listens, and at R for S
-// {"do":"add_zookeeper","member":"m0","clients":[P,Q]}
-//     the same for the member's ZooKeeper port
+//     takes connections at port P for Q, where the member listens, and at R for S. Also
+//     "zookeeper", "programs" and "client"; each is optional. See Relay::AddPort
 // {"do":"process","member":"m0","pid":12}
 //     that is the member from now on. See Relay::SetProcess
 // {"do":"link","from":"m0","to":"m1","cut":true}
 //     also "delay_ms", "bytes_per_s", "lost_permille" and, towards "clients", "loses_answers";
 //     what is left out stays as it is
 // {"do":"program","name":"worker-1","session":34,"cut":true}
-//     also "disconnected" and "loses_answers"; what is left out is false. See Relay::SetProgram
+//     also "disconnected", "loses_answers" and "partitioned"; what is left out is false. See
+//     Relay::SetProgram
 // {"do":"take_impact","name":"worker-1"}
-//     answers with "cut", "disconnected", "lost_answers" and, in base64, "unanswered". See
-//     Relay::TakeImpact
+//     answers with "cut", "disconnected", "lost_answers", "partitioned" and, in base64,
+//     "unanswered". See Relay::TakeImpact
+// {"do":"use","name":"worker-1"}
+//     answers with "latest" and, by member, "unused_ms". See Relay::UseOf
 // {"do":"reset","member":"m0"}
 // {"do":"heal"}
 #pragma once

@@ -22,11 +22,12 @@ struct LinkFaults {
   friend bool operator==(const LinkFaults&, const LinkFaults&) = default;
 };
 
-// The faults of one client program. They apply to its connections to all members.
+// The faults of one client program. The first three apply to its connections to all members.
 struct ProgramFaults {
   bool cut = false;
   bool disconnected = false;
   bool loses_answers = false;
+  bool partitioned = false;  // cut off from the programs that are not
 
   friend bool operator==(const ProgramFaults&, const ProgramFaults&) = default;
 };
@@ -38,6 +39,7 @@ struct ProgramImpact {
   bool cut = false;           // a connection was silenced
   bool disconnected = false;  // a connection was reset
   bool lost_answers = false;  // bytes of a member were discarded
+  bool partitioned = false;   // a connection with another program was silenced
   std::string unanswered;     // the first bytes that it sent on connections that lost answers
 };
 

@@ -94,6 +94,7 @@ std::string_view Passage::FilterRequests(std::string_view bytes) {
 
 std::string_view Passage::FilterAnswers(std::string_view bytes) {
   has_traffic_ = true;
+  answered_at_ = loop_->Now();
   // A stream with a gap must never continue.
   if (reset_at_ != kNever) {
     RecordLostAnswer();

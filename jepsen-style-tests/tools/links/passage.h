@@ -33,6 +33,8 @@ class Passage {
   void OnFaultsChanged(const ProgramFaults& program, ProgramImpact* impact);
   // Makes the destructor reset both sockets.
   void ResetBothOnClose();
+  // Returns when the member last sent bytes.
+  Instant answered_at() const { return answered_at_; }
 
  private:
   // A socket is watched only while its readiness is of use: epoll reports a hang-up for as long as
@@ -71,6 +73,7 @@ class Passage {
   End wanted_;
   TimerId timer_ = 0;
   Instant timer_at_ = kNever;
+  Instant answered_at_{};
   bool cut_ = false;
   bool has_traffic_ = false;
   bool loses_answers_ = false;

@@ -4,10 +4,8 @@
 #include <sys/socket.h>
 
 #include <algorithm>
-#include <set>
+#include <tuple>
 #include <utility>
-
-#include "jepsen-style-tests/tools/links/socket_owner.h"
 
 namespace conclave::links {
 
@@ -55,7 +53,7 @@ class Relay::Connection {
 
   void Begin(const std::string& from) {
     from_ = from;
-    links_ = relay_->LinksBetween(from, member_);
+    links_ = relay_->LinksBetween(from, kind_ == PortKind::kForPrograms ? kClients : member_);
     OnFaultsChanged();
   }
 
@@ -65,13 +63,15 @@ class Relay::Connection {
     return kind_ == PortKind::kForPeers && !has_begun() && ended_ != nullptr;
   }
   bool IsOfUnknownClient() const {
-    return kind_ != PortKind::kForPeers && !program_.has_value() && ended_ != nullptr;
+    return kind_ != PortKind::kForPeers && program_ == nullptr && ended_ != nullptr;
   }
   uint64_t InodeOfDialler() const { return InodeOfOtherEnd(dialling_fd_); }
-  void SetProgram(const std::string& name) {
-    program_ = name;
-    impact_ = &relay_->impacts_[name];
+  void SetProgram(const std::string& name) { program_ = &relay_->programs_[name]; }
+  const std::string& member() const { return member_; }
+  bool IsToMemberFrom(const Program* program) const {
+    return program_ == program && kind_ != PortKind::kForPrograms && ended_ != nullptr;
   }
+  Instant answered_at() const { return passage_.has_value() ? passage_->answered_at() : Instant(); }
 
   void Reset() {
     if (passage_.has_value()) passage_->ResetBothOnClose();
@@ -84,13 +84,9 @@ class Relay::Connection {
 
   void OnFaultsChanged() {
     if (!has_begun() || ended_ == nullptr) return;
-    const ProgramFaults program = FaultsOfProgram();
-    if (impact_ != nullptr) {
-      impact_->cut |= program.cut;
-      impact_->disconnected |= program.disconnected;
-    }
+    const ProgramFaults program = ApplyProgramFaults();
     if (program.disconnected) return Reset();
-    if (passage_.has_value()) return passage_->OnFaultsChanged(program, impact_);
+    if (passage_.has_value()) return passage_->OnFaultsChanged(program, impact());
     if (connector_ != nullptr) return;
     if (links_.IsCut() || program.cut) {
       was_cut_ = true;
@@ -103,10 +99,21 @@ class Relay::Connection {
   }
 
  private:
-  ProgramFaults FaultsOfProgram() const {
-    if (!program_.has_value()) return {};
-    const auto found = relay_->programs_.find(*program_);
-    return found == relay_->programs_.end() ? ProgramFaults() : found->second.faults;
+  ProgramImpact* impact() const { return program_ == nullptr ? nullptr : &program_->impact; }
+
+  // Returns the faults of programs that affect this connection, and records their impact.
+  ProgramFaults ApplyProgramFaults() {
+    if (program_ == nullptr) return {};
+    if (kind_ == PortKind::kForPrograms) {
+      Program& listening = relay_->programs_[member_];
+      const bool cut = program_->faults.partitioned != listening.faults.partitioned;
+      program_->impact.partitioned |= cut;
+      listening.impact.partitioned |= cut;
+      return {.cut = cut};
+    }
+    program_->impact.cut |= program_->faults.cut;
+    program_->impact.disconnected |= program_->faults.disconnected;
+    return program_->faults;
   }
 
   void OnConnected(absl::StatusOr<ScopedFd> wanted) {
@@ -118,10 +125,13 @@ class Relay::Connection {
         kind_ == PortKind::kForZooKeeper ? Protocol::kZooKeeper : Protocol::kHttp;
     passage_.emplace(relay_->loop_, std::move(dialling_), *std::move(wanted), links_, protocol,
                      &relay_->random_, [this] { End(); });
-    passage_->OnFaultsChanged(FaultsOfProgram(), impact_);
+    passage_->OnFaultsChanged(ApplyProgramFaults(), impact());
   }
 
   void End() {
+    if (program_ != nullptr && IsToMemberFrom(program_)) {
+      program_->disconnected_at[member_] = relay_->loop_->Now();
+    }
     if (ended_ != nullptr) std::exchange(ended_, nullptr)();
   }
 
@@ -134,8 +144,7 @@ class Relay::Connection {
   absl::AnyInvocable<void()> ended_;
   int asked_ = 0;
   std::string from_;
-  std::optional<std::string> program_;
-  ProgramImpact* impact_ = nullptr;  // set together with `program_`
+  Program* program_ = nullptr;  // that dialled
   LinkPair links_;
   bool was_cut_ = false;
   std::unique_ptr<server::Connector> connector_;
@@ -146,36 +155,21 @@ Relay::Relay(server::EventLoop* loop, uint64_t seed) : loop_(loop), random_(seed
 
 Relay::~Relay() { loop_->CancelTimer(peer_search_); }
 
-absl::StatusOr<uint16_t> Relay::AddClientPort(const std::string& member, uint16_t port,
-                                              uint16_t listens_at) {
-  return AddPort(PortKind::kForClients, member, port, listens_at);
-}
-
-absl::StatusOr<uint16_t> Relay::AddPeerPort(const std::string& member, uint16_t port,
-                                            uint16_t listens_at) {
-  return AddPort(PortKind::kForPeers, member, port, listens_at);
-}
-
-absl::StatusOr<uint16_t> Relay::AddZooKeeperPort(const std::string& member, uint16_t port,
-                                                 uint16_t listens_at) {
-  return AddPort(PortKind::kForZooKeeper, member, port, listens_at);
-}
-
 absl::StatusOr<uint16_t> Relay::AddPort(PortKind kind, const std::string& member, uint16_t port,
-                                        uint16_t listens_at) {
+                                        uint16_t listens_at, const std::string& client) {
   const server::SocketAddress address = *server::SocketAddress::FromIp("127.0.0.1", port);
   auto listener = server::Listener::Listen(
       loop_, address,
-      [this, kind, member, wanted = address.WithPort(listens_at)](ScopedFd dialling) {
-        Accept(kind, member, wanted, std::move(dialling));
+      [this, kind, member, client, wanted = address.WithPort(listens_at)](ScopedFd dialling) {
+        Accept(kind, member, client, wanted, std::move(dialling));
       });
   if (!listener.ok()) return listener.status();
   listeners_.push_back(*std::move(listener));
   return listeners_.back()->address().port();
 }
 
-void Relay::Accept(PortKind kind, const std::string& member, const server::SocketAddress& wanted,
-                   ScopedFd dialling) {
+void Relay::Accept(PortKind kind, const std::string& member, const std::string& client,
+                   const server::SocketAddress& wanted, ScopedFd dialling) {
   const uint64_t id = ++last_connection_;
   // Later, for it is told in the middle of the connection's work.
   auto ended = [this, id] { loop_->Post([this, id] { connections_.erase(id); }); };
@@ -184,7 +178,8 @@ void Relay::Accept(PortKind kind, const std::string& member, const server::Socke
                                                         wanted, std::move(ended)));
   // One search serves all connections that have come meanwhile, so its cost is bounded under load.
   if (kind == PortKind::kForPeers) return FindPeersAfter(Duration(0));
-  if (programs_.empty()) return connection.Begin(kClients);
+  if (!client.empty()) connection.SetProgram(client);
+  if (!client.empty() || programs_.empty()) return connection.Begin(kClients);
   if (std::exchange(search_posted_, true)) return;
   loop_->Post([this] {
     search_posted_ = false;
@@ -210,19 +205,14 @@ void Relay::FindPeersAfter(Duration delay) {
 }
 
 void Relay::FindPrograms(bool of_all) {
-  std::map<pid_t, std::string> names;
-  std::set<pid_t> sessions;
-  for (const auto& [name, program] : programs_) {
-    names[program.session] = name;
-    sessions.insert(program.session);
-  }
-  const bool one_restarts = sessions.contains(0);
-  std::map<uint64_t, pid_t> sockets;
-  if (!sessions.empty()) sockets = SocketsOfSessions(sessions);
+  const bool one_restarts = std::any_of(programs_.begin(), programs_.end(), [](const auto& one) {
+    return one.second.session == 0 && one.second.faults != ProgramFaults();
+  });
+  const std::map<uint64_t, std::string> sockets = program_sockets_.Find();
   for (auto& [id, connection] : connections_) {
     if (!connection->IsOfUnknownClient() || (connection->has_begun() && !of_all)) continue;
     const auto found = sockets.empty() ? sockets.end() : sockets.find(connection->InodeOfDialler());
-    if (found != sockets.end()) connection->SetProgram(names[found->second]);
+    if (found != sockets.end()) connection->SetProgram(found->second);
     if (!connection->has_begun() && (found != sockets.end() || !one_restarts)) {
       connection->Begin(kClients);
     }
@@ -230,17 +220,36 @@ void Relay::FindPrograms(bool of_all) {
 }
 
 void Relay::SetProgram(const std::string& name, pid_t session, const ProgramFaults& faults) {
-  if (faults == ProgramFaults()) {
-    programs_.erase(name);
-  } else {
-    programs_[name] = {.session = session, .faults = faults};
+  programs_[name].session = session;
+  programs_[name].faults = faults;
+  std::map<pid_t, std::string> names;
+  for (const auto& [its_name, program] : programs_) {
+    if (program.session > 0) names[program.session] = its_name;
   }
+  program_sockets_ = ProgramSockets(std::move(names));
   FindPrograms(/*of_all=*/true);
   TellConnections();
 }
 
 ProgramImpact Relay::TakeImpact(const std::string& name) {
-  return std::exchange(impacts_[name], {});
+  return std::exchange(programs_[name].impact, {});
+}
+
+MemberUse Relay::UseOf(const std::string& name) {
+  const Program& program = programs_[name];
+  MemberUse use;
+  std::tuple<bool, Instant, std::string> latest;  // open connections rank first
+  for (const auto& [member, at] : program.disconnected_at) {
+    use.unused_for[member] = loop_->Now() - at;
+    latest = std::max(latest, std::tuple(false, at, member));
+  }
+  for (const auto& [id, connection] : connections_) {
+    if (!connection->IsToMemberFrom(&program)) continue;
+    use.unused_for[connection->member()] = Duration(0);
+    latest = std::max(latest, std::tuple(true, connection->answered_at(), connection->member()));
+  }
+  use.latest = std::get<std::string>(latest);
+  return use;
 }
 
 void Relay::Reset(const std::string& member) {
@@ -264,7 +273,7 @@ void Relay::SetFaults(const std::string& from, const std::string& to, const Link
 
 void Relay::Heal() {
   for (auto& [ends, link] : links_) link.SetFaults({});
-  programs_.clear();
+  for (auto& [name, program] : programs_) program.faults = {};
   FindPrograms(/*of_all=*/false);
   TellConnections();
 }

@@ -23,37 +23,47 @@
 #include "base/random.h"
 #include "jepsen-style-tests/tools/links/link.h"
 #include "jepsen-style-tests/tools/links/passage.h"
+#include "jepsen-style-tests/tools/links/socket_owner.h"
 
 namespace conclave::links {
 
 // At the other end of links from and to client ports, whoever that is.
 inline constexpr const char* kClients = "clients";
 
+// The members that one program has been connected to.
+struct MemberUse {
+  std::map<std::string, Duration> unused_for;  // zero while a connection is open
+  std::string latest;  // the last to answer on an open connection, or else the last one used
+};
+
 class Relay {
  public:
+  // ZooKeeper's clients share the links and faults of the other clients. At a port for programs,
+  // another program listens instead of a member.
+  enum class PortKind { kForClients, kForZooKeeper, kForPeers, kForPrograms };
+
   Relay(server::EventLoop* loop, uint64_t seed);
   ~Relay();
 
   // Takes connections at a port of 127.0.0.1, which it returns, for 0 lets the kernel choose, and
   // passes them on to another one, where the member listens. Unavailable if the port is taken.
-  absl::StatusOr<uint16_t> AddClientPort(const std::string& member, uint16_t port,
-                                         uint16_t listens_at);
-  absl::StatusOr<uint16_t> AddPeerPort(const std::string& member, uint16_t port,
-                                       uint16_t listens_at);
-  // ZooKeeper's clients share the links and faults of the other clients.
-  absl::StatusOr<uint16_t> AddZooKeeperPort(const std::string& member, uint16_t port,
-                                            uint16_t listens_at);
+  // Unless `client` is empty, all connections at this port belong to the program of that name.
+  absl::StatusOr<uint16_t> AddPort(PortKind kind, const std::string& member, uint16_t port,
+                                   uint16_t listens_at, const std::string& client = "");
   // Who dials a peer port is known by its process. A pid of 0 announces a start: connections of
   // unknown processes wait until the pid is set. At other times they pass at once, without faults.
   void SetProcess(const std::string& member, pid_t pid) { processes_[member] = pid; }
 
   LinkFaults FaultsOf(const std::string& from, const std::string& to);
   void SetFaults(const std::string& from, const std::string& to, const LinkFaults& faults);
-  // Sets the faults of a client program, which consists of all processes of `session`. A session of
-  // 0 announces a restart: new client connections wait until the new session is set.
+  // Sets the faults of a client program, which consists of `session` and its descendants. A session
+  // of 0 announces a restart: if the program has faults, new client connections wait until the new
+  // session is set. A program with a negative session is known only by its own ports.
   void SetProgram(const std::string& name, pid_t session, const ProgramFaults& faults);
   // Returns what the program's faults have done since the last call.
   ProgramImpact TakeImpact(const std::string& name);
+  // Returns the members that the program has used since it was first set.
+  MemberUse UseOf(const std::string& name);
   // Resets the member's present connections, with clients and with peers.
   void Reset(const std::string& member);
   // Makes every link whole, and ends the faults of all programs.
@@ -61,16 +71,15 @@ class Relay {
 
  private:
   class Connection;
-  enum class PortKind { kForClients, kForZooKeeper, kForPeers };
   struct Program {
     pid_t session = 0;
     ProgramFaults faults;
+    ProgramImpact impact;
+    std::map<std::string, Instant> disconnected_at;  // by member
   };
 
-  absl::StatusOr<uint16_t> AddPort(PortKind kind, const std::string& member, uint16_t port,
-                                   uint16_t listens_at);
-  void Accept(PortKind kind, const std::string& member, const server::SocketAddress& wanted,
-              ScopedFd dialling);
+  void Accept(PortKind kind, const std::string& member, const std::string& client,
+              const server::SocketAddress& wanted, ScopedFd dialling);
   LinkPair LinksBetween(const std::string& from, const std::string& to);
   bool IsMemberStarting() const;
   // Finds the members that dialled the waiting peer connections, unless a search is already due.
@@ -83,9 +92,8 @@ class Relay {
   server::EventLoop* const loop_;
   Random random_;
   std::map<std::string, pid_t> processes_;
-  // Only those with faults, so that connections cost no search while there is none.
-  std::map<std::string, Program> programs_;
-  std::map<std::string, ProgramImpact> impacts_;  // never erased, because passages point to them
+  std::map<std::string, Program> programs_;  // never erased, because connections point to them
+  ProgramSockets program_sockets_;
   bool search_posted_ = false;
   TimerId peer_search_ = 0;
   std::map<std::pair<std::string, std::string>, Link> links_;  // from and to

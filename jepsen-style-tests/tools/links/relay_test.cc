@@ -45,7 +45,7 @@ class RelayTest : public ::testing::Test {
     const auto any_port = server::SocketAddress::FromIp("127.0.0.1", 0);
     m0_ = *server::Listener::Listen(loop_.get(), *any_port,
                                     [this](ScopedFd fd) { accepted_ = std::move(fd); });
-    peer_port_ = *relay_.AddPeerPort("m0", 0, m0_->address().port());
+    peer_port_ = *relay_.AddPort(Relay::PortKind::kForPeers, "m0", 0, m0_->address().port());
     relay_.SetProcess("m1", ::getpid());
   }
 
@@ -175,7 +175,8 @@ TEST_F(RelayTest, OneWayOnly) {
 }
 
 TEST_F(RelayTest, LinksBelongToWhoDials) {
-  const uint16_t client_port = *relay_.AddClientPort("m0", 0, m0_->address().port());
+  const uint16_t client_port =
+      *relay_.AddPort(Relay::PortKind::kForClients, "m0", 0, m0_->address().port());
   relay_.SetFaults("m2", "m0", {.cut = true});
   relay_.SetFaults(kClients, "m0", {.cut = true});
   Connect();
@@ -217,7 +218,7 @@ TEST_F(RelayTest, ResetEndsOnlyThePresentConnectionsOfTheMember) {
 }
 
 TEST_F(RelayTest, LostAnswerIsFollowedByAReset) {
-  dialled_ = Dial(*relay_.AddClientPort("m0", 0, m0_->address().port()));
+  dialled_ = Dial(*relay_.AddPort(Relay::PortKind::kForClients, "m0", 0, m0_->address().port()));
   ASSERT_TRUE(loop_.RunUntil([&] { return accepted_.valid(); }));
   relay_.SetFaults("m0", kClients, {.loses_answers = true});
   Send(dialled_, "PRI * HTTP/2.0");
@@ -234,7 +235,7 @@ TEST_F(RelayTest, LostAnswerIsFollowedByAReset) {
 
 TEST_F(RelayTest, NewClientsWaitWhileAProgramWithFaultsRestarts) {
   relay_.SetProgram("worker", 0, {.cut = true});
-  dialled_ = Dial(*relay_.AddClientPort("m0", 0, m0_->address().port()));
+  dialled_ = Dial(*relay_.AddPort(Relay::PortKind::kForClients, "m0", 0, m0_->address().port()));
   EXPECT_FALSE(accepted_.valid());
   relay_.Heal();
   EXPECT_TRUE(loop_.RunUntil([&] { return accepted_.valid(); }));

@@ -12,6 +12,7 @@
 #include <cstring>
 #include <filesystem>
 #include <fstream>
+#include <set>
 #include <sstream>
 #include <string_view>
 #include <system_error>
@@ -108,6 +109,16 @@ std::set<uint64_t> SocketsOf(pid_t pid) {
   return inodes;
 }
 
+// Returns 0 if the process has no parent or has exited.
+pid_t ParentOf(pid_t pid) {
+  std::ifstream status(fmt::format("/proc/{}/status", pid));
+  pid_t parent = 0;
+  for (std::string line; std::getline(status, line);) {
+    if (line.starts_with("PPid:") && absl::SimpleAtoi(line.substr(5), &parent)) break;
+  }
+  return parent;
+}
+
 }  // namespace
 
 uint64_t InodeOfOtherEnd(int socket) {
@@ -134,16 +145,30 @@ std::map<uint64_t, std::string> SocketsOfProcesses(const std::map<std::string, p
   return sockets;
 }
 
-std::map<uint64_t, pid_t> SocketsOfSessions(const std::set<pid_t>& sessions) {
-  std::map<uint64_t, pid_t> sockets;
+pid_t ProgramSockets::SessionOf(pid_t pid) const {
+  // An ancestor that exits during the walk ends it early. The process has a new parent by then.
+  for (int attempt = 0; attempt < 2; ++attempt) {
+    for (pid_t ancestor = pid; ancestor > 0; ancestor = ParentOf(ancestor)) {
+      const pid_t session = ::getsid(ancestor);
+      if (names_.contains(session)) return session;
+      if (ancestor == 1 || session == 0) return 0;
+    }
+  }
+  return 0;
+}
+
+std::map<uint64_t, std::string> ProgramSockets::Find() {
+  std::map<uint64_t, std::string> sockets;
+  if (names_.empty()) return sockets;
+  const std::map<pid_t, pid_t> known = std::exchange(sessions_, {});
   std::error_code error;
   std::filesystem::directory_iterator it("/proc", error);
   for (; !error && it != std::filesystem::directory_iterator(); it.increment(error)) {
     pid_t pid = 0;
     if (!absl::SimpleAtoi(it->path().filename().native(), &pid)) continue;
-    const pid_t session = ::getsid(pid);
-    if (session <= 0 || !sessions.contains(session)) continue;
-    for (const uint64_t inode : SocketsOf(pid)) sockets[inode] = session;
+    const pid_t session = sessions_[pid] = known.contains(pid) ? known.at(pid) : SessionOf(pid);
+    if (session == 0) continue;
+    for (const uint64_t inode : SocketsOf(pid)) sockets[inode] = names_.at(session);
   }
   return sockets;
 }

@@ -7,8 +7,8 @@
 
 #include <cstdint>
 #include <map>
-#include <set>
 #include <string>
+#include <utility>
 
 namespace conclave::links {
 
@@ -19,7 +19,21 @@ uint64_t InodeOfOtherEnd(int socket);
 // Returns the sockets that these processes have open: the name of the process by the inode.
 std::map<uint64_t, std::string> SocketsOfProcesses(const std::map<std::string, pid_t>& processes);
 
-// Returns the sockets that the processes of these sessions have open: the session by the inode.
-std::map<uint64_t, pid_t> SocketsOfSessions(const std::set<pid_t>& sessions);
+// Finds the sockets of programs. A program is a session and all descendants of its processes.
+class ProgramSockets {
+ public:
+  explicit ProgramSockets(std::map<pid_t, std::string> names_by_session = {})
+      : names_(std::move(names_by_session)) {}
+
+  // Returns the open sockets: the name of the program by the inode.
+  std::map<uint64_t, std::string> Find();
+
+ private:
+  // Returns the session of the program that the process belongs to, or 0.
+  pid_t SessionOf(pid_t pid) const;
+
+  std::map<pid_t, std::string> names_;
+  std::map<pid_t, pid_t> sessions_;  // of the processes in the last search, because /proc is slow
+};
 
 }  // namespace conclave::links

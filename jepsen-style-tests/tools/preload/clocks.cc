@@ -96,6 +96,7 @@ extern "C" {
 int clock_gettime(clockid_t clock, timespec* time) noexcept {
   const Settings settings = CurrentSettings();
   if (settings.since_ns == 0 || !IsFaulty(clock)) return NEXT(clock_gettime)(clock, time);
+  if (IsWallClock(clock) && settings.wall_ahead_ns != 0) CountHit(Fault::kClock);
   int64_t now = SeenTime(clock, settings);
   if (clock == CLOCK_MONOTONIC) {
     static std::atomic<int64_t> latest = 0;

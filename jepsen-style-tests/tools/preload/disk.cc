@@ -47,6 +47,7 @@ bool TakeRoom(int fd, int64_t end) {
   const int64_t pages = (lacks + kPageBytes - 1) / kPageBytes * kPageBytes;
   if (Control()->free_bytes.fetch_sub(pages) >= pages) return true;
   Control()->free_bytes.fetch_add(pages);
+  CountHit(Fault::kFullDisk);
   return false;
 }
 
@@ -66,6 +67,7 @@ void ShowRoom(const char* path, Disk* disk) {
 void WaitForSlowDisk() {
   int64_t slept = 0;
   while (slept < CurrentSettings().sync_takes_ns) {
+    CountHit(Fault::kSlowDisk);
     const int64_t part = std::min(kLookEveryNs, CurrentSettings().sync_takes_ns - slept);
     const timespec time{.tv_sec = 0, .tv_nsec = std::max<int64_t>(part, 1)};
     ::syscall(SYS_nanosleep, &time, nullptr);
@@ -91,6 +93,7 @@ ssize_t Write(int fd, off_t offset, size_t size, Call next) {
     return call();
   }
   if (settings.disk_fails != 0) {
+    CountHit(Fault::kFailDisk);
     errno = EIO;
     return -1;
   }
@@ -113,6 +116,7 @@ int Sync(int fd, Call call) {
   if (!IsDiskFaulty(settings) || !IsOnFaultyDisk(fd)) return call();
   WaitForSlowDisk();
   if (CurrentSettings().disk_fails == 0) return call();
+  CountHit(Fault::kFailDisk);
   errno = EIO;
   return -1;
 }

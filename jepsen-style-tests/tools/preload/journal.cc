@@ -11,6 +11,7 @@
 #include <cstdint>
 #include <cstdio>
 #include <cstdlib>
+#include <cstring>
 #include <string>
 
 #include "jepsen-style-tests/tools/preload/next.h"
@@ -239,7 +240,7 @@ __attribute__((constructor)) void OpenJournal() {
     ::nftw(journal, remove_entry, kTreeDepth, FTW_DEPTH | FTW_PHYS);
   }
   NEXT(mkdir)(journal, 0700);
-  journal_directory = journal;
+  journal_directory = ::strdup(journal);  // as in settings.cc
 }
 
 }  // namespace

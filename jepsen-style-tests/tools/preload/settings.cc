@@ -27,7 +27,7 @@ __attribute__((constructor)) void MapControlFile() {
       ::mmap(nullptr, sizeof(ControlFile), PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
   ::close(fd);
   if (mapped == MAP_FAILED) return;
-  directory = faulty;
+  directory = ::strdup(faulty);  // some programs overwrite their environment with a process title
   control = static_cast<ControlFile*>(mapped);
 }
 
@@ -44,6 +44,8 @@ Settings CurrentSettings() {
 }
 
 ControlFile* Control() { return control; }
+
+void CountHit(Fault fault) { ++control->hits[static_cast<int>(fault)]; }
 
 const char* FaultyDirectory() { return directory; }
 

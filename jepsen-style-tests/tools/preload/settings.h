@@ -21,20 +21,25 @@ struct Settings {
   double drift;
 };
 
+enum class Fault { kSlowDisk, kFullDisk, kFailDisk, kClock };
+
 struct ControlFile {
   // Counts changes. The latest is in `settings[changes % 2]`, so that a reader is never in the way.
   std::atomic<uint64_t> changes;
   std::atomic<int64_t> free_bytes;  // of a disk that is full: what was removed since
   Settings settings[2];
   std::atomic<int64_t> journal_error;  // the errno of a failed update of the undo journal, or 0
+  std::atomic<uint64_t> hits[4];       // by Fault: the number of calls that it has affected
 };
 
-static_assert(sizeof(Settings) == 48 && sizeof(ControlFile) == 24 + 2 * 48);
+static_assert(sizeof(Settings) == 48 && sizeof(ControlFile) == 56 + 2 * 48);
 
 // All zero as long as there is no file.
 Settings CurrentSettings();
 // nullptr if there is none, as in a program that the member runs.
 ControlFile* Control();
+// Counts a call that the fault has affected. There must be a control file.
+void CountHit(Fault fault);
 // Without a slash at the end; "" if there is none.
 const char* FaultyDirectory();
 // Returns true if the canonical path is that directory or is below it.
