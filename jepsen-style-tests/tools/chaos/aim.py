@@ -2,14 +2,14 @@
 
 import contextlib
 import itertools
-import re
 import threading
 import time
 from typing import Callable, Sequence
 
 from chaos.evidence import Write
+from chaos.probes import ProbedLeadership
 from chaos.programs import Program
-from chaos.safety import OneLeader, numbered
+from chaos.safety import OneLeader, named_in, numbered
 from chaos.store import NoAnswer, ask_any, decoded, prefix_range
 from chaos.target import Refused
 from chaos.witness import Witness
@@ -18,7 +18,8 @@ LEASE_MAX_S = 300.0  # longer leases are not waited for
 LEASE_ASSUMED_S = 15.0  # of a leader that uses no lease of the store
 LEASES_READ_MAX = 200
 TAKE_OVER_S = 3.0  # how long a successor may need once the lease has expired
-LEADER_WITHIN_S = 10.0  # for the first write of a service that has just started
+LEADER_WITHIN_S = 10.0  # for the first leader of a service that is ready
+OUTAGE_LEASES = 1.5  # a client that cannot reach the store may give up its lease only some time after the TTL
 LEASE_WITHIN_S = 1.0  # for the first lease to appear
 PROBE_MIN_S = 0.5
 RECENT = 20  # writes
@@ -32,12 +33,6 @@ def longest_lease_s(addresses: Sequence[str]) -> float | None:
         for lease in leases[::len(leases) // LEASES_READ_MAX + 1]:
             ttls.append(int(ask_any(addresses, "lease/timetolive", 0, ID=lease["ID"]).get("grantedTTL", 0)))
     return max((ttl for ttl in ttls if 0 < ttl <= LEASE_MAX_S), default=None)
-
-
-def named_in(text: str, names: Sequence[str]) -> str | None:
-    """Returns the name that occurs in the text, if exactly one does."""
-    found = [name for name in names if re.search(rf"(?<![^\W_]){re.escape(name)}(?![^\W_]|-\d)", text)]
-    return found[0] if len(found) == 1 else None
 
 
 class Leadership:
@@ -66,12 +61,6 @@ class Leadership:
     def token(self) -> int | None:
         """Returns the highest recent token."""
         return max((token for _, token in self._recent()), default=None)
-
-    def wait_for_leader(self) -> None:
-        """Gives a service that has just started some time for its first write."""
-        deadline = time.monotonic() + max(LEADER_WITHIN_S, self.wanted.lease)
-        while self.token() is None and time.monotonic() < deadline:
-            time.sleep(0.05)
 
     def find(self, candidates: Sequence[Program], lease_s: float) -> str | None:
         """Returns the name of the candidate that leads, or None if that cannot be found out. May pause candidates for a moment."""
@@ -139,33 +128,47 @@ class Leadership:
 class Aim:
     """What the nemesis needs to know about a service. Faults aim at its `leaderships` in turn."""
 
-    def __init__(self, leaderships: Sequence[Leadership], addresses: Sequence[str], copies: Sequence[Program]):
+    def __init__(self, leaderships: Sequence[Leadership | ProbedLeadership], addresses: Sequence[str], copies: Sequence[Program]):
         self._turns = itertools.cycle(leaderships)
         self._leadership = leaderships[0] if leaderships else None
         self._addresses = addresses
         self._copies = copies
-        self._lease_s: float | None = None  # the longest one seen
+        self._lease_s = 0.0  # the longest one seen
         self._guesses = itertools.cycle(copies)
 
     def leading_copy(self, down: set[str]) -> str:
         """Returns the name of the copy that leads. If that cannot be found out, the copies take turns."""
         self._leadership = next(self._turns, None)
         if self._leadership is None:
-            raise Refused("cannot aim at the leading copy: the service has no property one-leader")
-        self._leadership.wait_for_leader()
+            raise Refused("cannot aim at the leading copy: the service has no property one-leader or leader-probe")
+        deadline = time.monotonic() + max(LEADER_WITHIN_S, self._leadership.wanted.lease)
+        while self._leadership.token() is None and time.monotonic() < deadline:
+            time.sleep(0.05)
         return self._leadership.find(self._running(down), self._read_lease_s()) or next(self._guesses).name
 
-    def lease_outlived(self, hit: set[str], down: set[str]) -> Callable[[], bool] | None:
-        """To be called just before a fault hits these copies. Returns a function that says whether another copy has taken over, or at least
-        their leases have expired. Returns None if there are no leases to wait for."""
+    def standby_copies(self, down: set[str]) -> list[str]:
+        """Returns the names of all copies but the one that leads."""
+        leading = self.leading_copy(down)
+        return [copy.name for copy in self._copies if copy.name != leading]
+
+    def known_leader(self) -> str | None:
+        """Returns the copy that leads, if that is known without pausing any."""
+        return self._leadership.find([], 0) if self._leadership is not None else None
+
+    def lease_outlived(self, hit: set[str], down: set[str], is_outage: bool = False) -> Callable[[], bool] | None:
+        """To be called just before a fault hits these copies or members. Returns a function that says whether the leases have expired, or
+        another copy has taken over from one that is hit. Returns None if there are no leases to wait for."""
         leadership = self._leadership
         token = leadership.token() if leadership is not None else None
         lease_s = self._read_lease_s()
         if not lease_s:
             return None
-        if leadership is not None:
-            leadership.find(self._running(down), lease_s)  # a hand-over counts only if the old leader is known
-        deadline = time.monotonic() + lease_s + (TAKE_OVER_S if leadership is not None else 0.5)
+        # A hand-over counts only if the old leader is known.
+        if leadership is not None and (not any(copy.name in hit for copy in self._copies)
+                                       or leadership.find(self._running(down), lease_s) not in (None, *hit)):
+            leadership = None
+        margin_s = 0.5 if leadership is None else max(TAKE_OVER_S, leadership.wanted.within)
+        deadline = time.monotonic() + lease_s * (OUTAGE_LEASES if is_outage else 1) + margin_s
 
         def is_outlived() -> bool:
             if leadership is not None and token is not None and (leadership.token() or token) > token:
@@ -173,6 +176,11 @@ class Aim:
                 return True
             return time.monotonic() >= deadline
         return is_outlived
+
+    def lease_s(self) -> float:
+        """Returns the longest TTL that the store has had in any call, or else the `lease` of the property, or else 0."""
+        self._lease_s = max(self._lease_s, longest_lease_s(self._addresses) or 0.0)
+        return self._lease_s or (self._leadership.wanted.lease if self._leadership is not None else 0.0)
 
     def _running(self, but: set[str]) -> list[Program]:
         return [copy for copy in self._copies if copy.name not in but and copy.is_running()]
@@ -182,7 +190,6 @@ class Aim:
             return self._leadership.wanted.lease
         # A service may take a lease only for each short use of a lock.
         deadline = time.monotonic() + LEASE_WITHIN_S
-        while (seen := longest_lease_s(self._addresses)) is None and self._lease_s is None and time.monotonic() < deadline:
+        while not self.lease_s() and time.monotonic() < deadline:
             time.sleep(0.02)
-        self._lease_s = max(filter(None, (seen, self._lease_s)), default=None)
         return self._lease_s or (LEASE_ASSUMED_S if self._leadership is not None else 0.0)

@@ -14,6 +14,7 @@ from chaos.schedule import Fault, Schedule, draw
 from chaos.service_rounds import service_rounds
 
 MEMBERS = ["m0", "m1", "m2"]
+USUAL = [kind.name for kind in KINDS.values() if kind.is_default and not kind.needs_place and not kind.needs_preload]
 
 
 class World:
@@ -104,17 +105,19 @@ class AimTest(unittest.TestCase):
 
 
 class RoundsTest(unittest.TestCase):
-    def drawn(self, name, seed, kinds=KINDS, seconds=90):
+    def drawn(self, name, seed, kinds=USUAL, seconds=90):
         loaded = scenario.load(catalogue.path_of(name))
         copies = [copy for program in loaded.programs for copy in program.names()]
-        schedule = draw(seed, seconds, MEMBERS, kinds, 7, copies, service_rounds(seed, loaded, kinds))
+        schedule = draw(seed, seconds, MEMBERS, kinds, 7, copies, service_rounds(seed, loaded, kinds, MEMBERS))
         self.assertEqual(Schedule.parse(schedule.to_text(), MEMBERS, copies), schedule)
         return schedule.faults
 
-    def test_every_seed_pauses_cuts_and_kills_the_leader(self):
+    def test_every_seed_outlasts_the_leases_of_the_leader_the_standbys_and_all(self):
+        leader = ("leading-copy",)
         for seed in range(20):
-            self.assertEqual([(fault.kind, fault.members, fault.past_lease) for fault in self.drawn("unfenced-write", seed)[:3]],
-                             [(kind, ("leading-copy",), True) for kind in ("pause-program", "cut-program", "kill-program")])
+            self.assertEqual([(fault.kind, fault.members) for fault in self.drawn("unfenced-write", seed)[:6] if fault.past_lease and fault.settle],
+                             [("pause-program", leader), ("cut-program", ("standby-copies",)), ("cut-program", leader), ("kill", tuple(MEMBERS)),
+                              ("kill-program", leader), ("partition", ("used-member",))])
 
     def test_the_history_is_compacted_while_a_cache_is_disconnected(self):
         _, away, compact, *_ = self.drawn("no-compaction-recovery", 1)

@@ -3,10 +3,12 @@
 All times are seconds since the start of the run.
 """
 
+import bisect
 import collections
 import dataclasses
+import itertools
 import re
-from typing import Any, Mapping, Sequence
+from typing import Any, Mapping, NamedTuple, Sequence
 
 Interval = tuple[float, float]
 Line = tuple[float, str]
@@ -28,6 +30,14 @@ class Life:
     from_s: float
     to_s: float
     status: int | None = None
+
+
+class Answer(NamedTuple):
+    """The result of one probe that asked a copy whether it leads."""
+
+    asked_s: float
+    answered_s: float
+    leads: bool
 
 
 @dataclasses.dataclass(frozen=True)
@@ -57,6 +67,11 @@ class Evidence:
     leaders: Mapping[str, Mapping[int, str]] = dataclasses.field(default_factory=dict)  # by key, the copy of each known token
     truncated: Sequence[str] = ()  # the copies whose earliest lines were dropped
     unanswered: Sequence[int] = ()  # the revisions of writes that were seen in requests whose answers were lost
+    lead_in: Interval = (0.0, 0.0)  # from when the service was up to the first fault or the end
+    startup_s: float = 0.0  # how long its first start took
+    voters: int = 0
+    answers: Mapping[str, Sequence[Answer]] = dataclasses.field(default_factory=dict)  # by copy
+    filled: Mapping[str, str] = dataclasses.field(default_factory=dict)  # the words of commands, without placeholders; not saved
 
     def copies_of(self, program: str) -> list[str]:
         return [name for name in self.lines if re.fullmatch(re.escape(program) + r"(-\d+)?", name)]
@@ -65,6 +80,7 @@ class Evidence:
         """Returns the record without the faults and calms for which the output of these copies was dropped."""
         from_s = max((self.lines[copy][0][0] for copy in copies if copy in self.truncated), default=0.0)
         return dataclasses.replace(self, faults=[fault for fault in self.faults if fault["from_s"] >= from_s],
+                                   lead_in=(max(self.lead_in[0], from_s), max(self.lead_in[1], from_s)),
                                    calms=[(max(healed_s, from_s), until_s) for healed_s, until_s in self.calms if until_s > from_s])
 
     def writes_of(self, keys: Keys) -> list[tuple[str, Write]]:
@@ -88,6 +104,23 @@ class Evidence:
                 tested.append(calm)
         return tested
 
+    def minority_rounds(self) -> list[tuple[Interval, list[Mapping[str, Any]]]]:
+        """Returns the healed rounds that hit no copy and only a minority of the members, with their faults. A full disk can raise an alarm
+        that stops all writes, so it does not count."""
+        rounds, heals_s = [], [healed_s for healed_s, _ in self.calms]
+        for number, group in itertools.groupby(self.faults, lambda fault: bisect.bisect(heals_s, fault["from_s"] + 0.001)):
+            faults = list(group)
+            hit = {name for fault in faults for name in fault["members"]}
+            if (number < len(heals_s) and 2 * len(hit) < self.voters and hit.isdisjoint(self.lines)
+                    and all(fault["kind"] != "full-disk" for fault in faults)):
+                rounds.append(((max(faults[0]["from_s"], self.lead_in[1]), max(fault["to_s"] for fault in faults)), faults))
+        return rounds
+
+    def error_hint(self) -> str:
+        """Returns the end of an explanation with the programs' last line of standard error, or "" if there is none."""
+        last = sorted((lines[-1], copy) for copy, lines in self.errors.items() if lines)
+        return "".join(f"; the last error of {copy} was: {shortened(text)}" for (_, text), copy in last[-1:])
+
     def missed_hint(self, kinds: Sequence[str] | None = None) -> str:
         """Returns the end of an explanation if faults of these kinds, or of any kind, reached nothing. Otherwise returns ""."""
         missed = sorted({fault["kind"] for fault in self.faults if (kinds is None or fault["kind"] in kinds) and not reached_by(fault)})
@@ -100,6 +133,7 @@ class Evidence:
             "recorded": [dataclasses.astuple(keys) for keys in self.recorded],
             "lives": {copy: [dataclasses.astuple(life) for life in lives] for copy, lives in self.lives.items()},
             "leaders": {key: list(copies.items()) for key, copies in self.leaders.items()}, "unanswered": self.unanswered,
+            "lead_in": self.lead_in, "startup_s": self.startup_s, "voters": self.voters, "answers": self.answers,
         }
 
     @staticmethod
@@ -110,13 +144,15 @@ class Evidence:
         try:
             if fields["format"] != 1:
                 raise ValueError(f"unknown format {fields['format']!r}")
+            up_s, broken_s = fields.get("lead_in", (0, 0))
             return Evidence(
                 {key: [Write(*write) for write in writes] for key, writes in fields["writes"].items()}, lines("lines"),
                 [(float(begin), float(end)) for begin, end in fields["calms"]], {}, list(fields["faults"]),
                 [Keys(*keys) for keys in fields["recorded"]], lines("errors"),
                 {copy: [Life(*life) for life in lives] for copy, lives in fields["lives"].items()},
                 {key: dict(copies) for key, copies in fields["leaders"].items()}, list(fields["truncated"]),
-                list(fields.get("unanswered", ())))
+                list(fields.get("unanswered", ())), (float(up_s), float(broken_s)), float(fields.get("startup_s", 0)), int(fields.get("voters", 0)),
+                {copy: [Answer(*answer) for answer in answers] for copy, answers in fields.get("answers", {}).items()})
         except (AttributeError, KeyError, TypeError, ValueError) as error:
             raise ValueError(f"the record of the service is corrupt: {error!r}") from None
 
@@ -146,7 +182,7 @@ class Outcome:
 
 
 def reached_by(fault: Mapping[str, Any]) -> Sequence[str]:
-    """Returns the members or copies that a fault has affected. Only the faults of a program's links can miss their targets."""
+    """Returns the members or copies that a fault has affected. With a service, only the effects on it count."""
     return list(fault.get("reached", fault["members"]))
 
 

@@ -71,7 +71,8 @@ class JudgeTest(unittest.TestCase):
         self.save((evidence("1", "2"), [COUNTS]))
         self.assertEqual(self.judge(), 0, self.said)
         self.assertEqual(self.judge(properties=[COUNTS, {"recovers": {"key": "count", "within": "1s"}}]), 1, self.said)
-        self.assertEqual(self.judge(properties=[{"recovers": {"key": "count", "within": "4s"}}]), 0, self.said)
+        self.assertEqual(self.judge(properties=[{"recovers": {"key": "count", "within": "4s"}}]), 1, "the last 5 s have no write")
+        self.assertEqual(self.judge(properties=[{"recovers": {"key": "count", "within": "6s"}}]), 0, self.said)
         self.assertEqual(self.judge(properties=[{"recovers": {"key": "other"}}]), 2, self.said)
 
     def test_uses_the_overload_of_the_run(self):

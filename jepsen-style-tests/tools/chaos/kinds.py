@@ -8,14 +8,18 @@ import dataclasses
 from typing import Any, Callable, Sequence
 
 from cluster import Binary, Faults
+from cluster.preload import Preload
 
 from chaos import changes
 from chaos.dice import Dice
+from chaos.scenario import ProgramSpec
 
 # Whom a schedule may name beside members: decided when the fault happens.
 LEADER = "leader"
 FOLLOWERS = tuple(f"follower{number}" for number in range(1, 10))
 LEADING_COPY = "leading-copy"  # of the user's programs
+STANDBY_COPIES = "standby-copies"  # all but that one
+USED_MEMBER = "used-member"  # the member that the leading copy uses, or else another copy
 NAMES_MAX = 5  # in the text about a fault
 
 
@@ -65,6 +69,14 @@ class Kind:
     ends_member: bool = False  # a process that it hits may end itself
     settle: Action | None = None  # runs after the heal, before the recovery time starts to count
     fills_disk: bool = False  # alarms are to be lifted afterwards
+    needs_preload: bool = False  # hits only programs with that setting
+    needs_place: str = ""  # hits only programs that use this placeholder, a regular expression
+    is_default: bool = True
+
+    def targets(self, programs: Sequence[ProgramSpec]) -> list[str]:
+        """Returns the copies that a generated fault of this kind can hit."""
+        return [name for program in programs if program.faults and program.mentions(self.needs_place) and (program.preload or not self.needs_preload)
+                for name in program.names()]
 
     def draw(self, dice: Dice, members: Sequence[str], programs: Sequence[str]) -> tuple[str, ...]:
         """Whom it hits: half of the time by their part in the cluster, else by name."""
@@ -106,10 +118,10 @@ def _links_by(switch: str) -> Action:
     return act
 
 
-def _programs(method: str) -> Action:
+def _programs(method: str, **options: Any) -> Action:
     def act(hit: Hit) -> None:
         for target in hit.targets:
-            getattr(target, method)()
+            getattr(target, method)(**options)
     return act
 
 
@@ -121,10 +133,28 @@ def _program_links(switch: str, begins: bool) -> Action:
     return act
 
 
-def _program_link_kind(name: str, does: str, tells: str) -> Kind:
+def _program_link_kind(name: str, does: str, tells: str, needs_place: str = "") -> Kind:
     switch = name.replace("-", "_")
     return Kind(name, does, lambda hit: tells.format(hit.names), _program_links(switch, True), _program_links(switch, False),
-                needs=switch, hits="program")
+                needs=switch, hits="program", needs_place=needs_place)
+
+
+def _preloads(change: Callable[[Preload, float], None]) -> tuple[Action, Action]:
+    """Returns the actions that set the amount in the targets' preloaded library, and that set it back to 0."""
+    def act(hit: Hit, amount: float) -> None:
+        for target in hit.targets:
+            change(target.preload, amount)
+    return lambda hit: act(hit, hit.amount), lambda hit: act(hit, 0)
+
+
+def _program_disk_kind(name: str, does: str, tells: str, begin: Action, end: Action, **more: Any) -> Kind:
+    return Kind(name, does, lambda hit: tells.format(hit.names, hit.amount), begin, end, hits="program", needs_preload=True,
+                needs_place=r"\{data-dir\}", **more)
+
+
+def _wait_after_outage(hit: Hit) -> None:
+    if not hit.others:
+        changes.wait_for_election(hit.targets)
 
 
 def _cut(hit: Hit) -> None:
@@ -169,7 +199,7 @@ def _set_clock(hit: Hit) -> None:
 
 KINDS = {kind.name: kind for kind in (
     Kind("kill", "kill -9; the member restarts when the fault ends", lambda hit: f"{hit.names} killed",
-         _each("kill"), _each("start"), needs="kill"),
+         _each("kill"), _each("start"), needs="kill", settle=_wait_after_outage),
     Kind("pause", "the process is paused (SIGSTOP)", lambda hit: f"{hit.names} paused",
          _each("pause"), _each("resume"), needs="pause"),
     Kind("partition", "some members are cut off from the others, in a third of cases one way only", _tells_partition,
@@ -206,12 +236,27 @@ KINDS = {kind.name: kind for kind in (
     Kind("upgrade", "a member is upgraded to the program of --upgrade-to, or rolled back", lambda hit: f"{hit.names} exchanged for another version",
          _exchange, needs="kill", needs_version=True),
     Kind("compact", "the store's revision history is compacted", lambda hit: "history compacted", _compact, alone=True),
-    Kind("kill-program", "kill -9 of one of your programs; it restarts when the fault ends", lambda hit: f"{hit.names} killed",
+    Kind("kill-program", "kill -9 of one of your programs and its descendants; it restarts when the fault ends", lambda hit: f"{hit.names} killed",
          _programs("kill"), _programs("start"), hits="program"),
-    Kind("pause-program", "one of your programs is paused (SIGSTOP)", lambda hit: f"{hit.names} paused",
+    Kind("pause-program", "one of your programs and its descendants are paused (SIGSTOP)", lambda hit: f"{hit.names} paused",
          _programs("pause"), _programs("resume"), hits="program"),
     _program_link_kind("cut-program", "one of your programs is cut off from all members", "{} cut off from the store"),
     _program_link_kind("disconnect-program", "the connections of one of your programs are reset, new ones too", "{} disconnected"),
     _program_link_kind("lose-program-answers", "requests of one of your programs are executed, but the answers are lost",
                        "answers to {} lost"),
+    _program_link_kind("partition-program", "one of your programs is cut off from the others; needs {address:NAME}", "{} cut off from the other copies",
+                       r"\{address(es)?:"),
+    Kind("kill-program-parent", "kill -9 of only the first process of one of your programs; not a default",
+         lambda hit: f"first process of {hit.names} killed", _programs("kill_parent"), _programs("start"), hits="program", is_default=False),
+    _program_disk_kind("slow-disk-program", "syncs in {data-dir} are slow; needs `preload: true`", "disk of {} {:g} ms late",
+                       *_preloads(lambda preload, ms: preload.set_disk(sync_takes_s=ms / 1000)), amounts=(20, 100, 500)),
+    _program_disk_kind("full-disk-program", "{data-dir} has no space; needs `preload: true`", "disk of {} full",
+                       _programs("break_disk", is_full=True), _programs("repair_disk"), ends_member=True, alone=True),
+    _program_disk_kind("fail-disk-program", "writes in {data-dir} fail; needs `preload: true`", "disk of {} fails",
+                       _programs("break_disk", fails=True), _programs("repair_disk"), ends_member=True, alone=True),
+    _program_disk_kind("power-loss-program", "a copy is killed and loses its unsynced data in {data-dir}; needs `preload: true`", "{} lost power",
+                       _programs("lose_power"), _programs("start")),
+    Kind("clock-program", "the wall clock of one of your programs is wrong; needs `preload: true`",
+         lambda hit: f"clock of {hit.names} {hit.amount:+g} s off", *_preloads(lambda preload, offset_s: preload.set_clock(offset_s, 1)),
+         hits="program", amounts=(-60, -1, 1, 60), needs_preload=True),
 )}

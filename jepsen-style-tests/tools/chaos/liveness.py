@@ -3,17 +3,30 @@
 import bisect
 import collections
 import dataclasses
+import itertools
 import json
 import math
 import re
-from typing import Iterable, Iterator, Sequence
+from typing import Iterable, Iterator, Protocol, Sequence
 
-from chaos.evidence import Evidence, Interval, Keys, Line, Outcome, shortened
+from chaos.evidence import Evidence, Interval, Keys, Line, Outcome, reached_by, shortened
 from chaos.overload import AMPLE_S
 from chaos.safety import count_during
 
 IN_FLIGHT_S = 0.5  # a write so soon after a heal may have been sent during the fault
 NO_CALM = "no heal was followed by enough time without faults"
+
+
+class Limit(Protocol):
+    """A property with a time limit."""
+
+    @property
+    def within(self) -> float:
+        """The longest lapse that is allowed without faults."""
+
+    @property
+    def minority(self) -> bool:
+        """True if the limit also applies during faults of a minority of the members."""
 
 
 @dataclasses.dataclass(frozen=True)
@@ -52,23 +65,56 @@ def _misses(lapse: Lapse, calms: Sequence[Interval], within: float) -> list[Inte
     return [(from_s, to_s) for from_s, to_s in parts if to_s > from_s and to_s - from_s >= within]
 
 
-def _violation(lapses: Iterable[Lapse], evidence: Evidence, within: float, checked: int, unit: str) -> Outcome | None:
+def _limited(evidence: Evidence, limit: Limit) -> list[Interval]:
+    """Returns the times in which the limit applies."""
+    return sorted([evidence.lead_in, *evidence.calms, *(times for times, _ in evidence.minority_rounds() if limit.minority)])
+
+
+def _is_restart(miss: Interval, evidence: Evidence, within: float) -> bool:
+    """Returns true if a copy restarted in time after an exit, and the miss is no longer than its start explains."""
+    return (miss[1] - miss[0] < within + evidence.startup_s
+            and any(miss[0] <= life.from_s <= miss[0] + within for lives in evidence.lives.values() for life in lives[1:]))
+
+
+def first_violation(lapses: Iterable[Lapse], evidence: Evidence, limit: Limit, checked: int, unit: str) -> Outcome | None:
     """Reports the first lapse that lasted too long. No overload excuses a lapse of AMPLE_S without faults."""
-    late = [(lapse, misses) for lapse in lapses if (misses := _misses(lapse, evidence.calms, within))]
+    limited, within = _limited(evidence, limit), limit.within
+    late = [(lapse, misses) for lapse in lapses
+            if (misses := [miss for miss in _misses(lapse, limited, within) if not _is_restart(miss, evidence, within)])]
     if not late:
         return None
     is_stuck = any(lapse.is_stuck or sum(to_s - from_s for from_s, to_s in misses) >= AMPLE_S for lapse, misses in late)
     lapse, from_s = min(((lapse, misses[0][0]) for lapse, misses in late), key=lambda one: one[1])
-    return Outcome("FAIL", f"{lapse.text} for more than {within:g} s without a fault, from {from_s:.1f} s on", checked, unit, from_s + within,
+    is_calm = any(healed_s <= from_s < until_s for healed_s, until_s in (evidence.lead_in, *evidence.calms))
+    when = "without a fault" if is_calm else "during a fault of a minority of the members"
+    return Outcome("FAIL", f"{lapse.text} for more than {within:g} s {when}, from {from_s:.1f} s on", checked, unit, from_s + within,
                    lapse.copies, lapse.events, () if is_stuck else sorted({miss for _, misses in late for miss in misses}))
+
+
+def untested_minority(evidence: Evidence, limit: Limit, checked: int, unit: str, changes_s: Sequence[float] | None = None) -> Outcome | None:
+    """Returns UNKNOWN if the limit applies to faults of a minority, but none could have exceeded it. With the sorted times of the changes
+    that a cache follows, there must have been a change to miss behind each partitioned member."""
+    if not limit.minority:
+        return None
+    tests = [(fault, (fault["from_s"], fault["to_s"] - limit.within)) for _, faults in evidence.minority_rounds() for fault in faults
+             if reached_by(fault) and fault["to_s"] - fault["from_s"] > limit.within]
+    if not tests:
+        return Outcome("UNKNOWN", f"no fault of a minority of the members reached the service for {limit.within:g} s", checked, unit)
+    tested = [fault for fault, early in tests if changes_s is None or count_during(changes_s, [(early[0] + IN_FLIGHT_S, max(early))]) > 0]
+    for fault, _ in tests:
+        if not tested or (fault["kind"] == "partition" and all(one["members"] != fault["members"] for one in tested)):
+            return Outcome("UNKNOWN", f"no key changed early in the {fault['kind']} of {' and '.join(fault['members'])}; "
+                           "the writer must switch to another member", checked, unit)
+    return None
 
 
 @dataclasses.dataclass(frozen=True)
 class Recovers:
-    """After each heal, the service writes the key again within the time limit."""
+    """Without faults, the service keeps writing the key: no gap is longer than the time limit."""
 
     key: str
     within: float = 5.0
+    minority: bool = False
     name = "the service returns"
 
     def proves_recovery(self, written_s: float, healed_s: float) -> bool:
@@ -77,13 +123,15 @@ class Recovers:
     def judge(self, evidence: Evidence) -> Outcome:
         times_s = [write.at_s for write in evidence.writes.get(self.key, ()) if write.value is not None] + [math.inf]
         waits = [(calm, times_s[bisect.bisect_left(times_s, calm[0])]) for calm in evidence.calms]
-        lapses = [Lapse(calm[0], at_s, "no write") for calm, at_s in waits]
-        if violation := _violation(lapses, evidence, self.within, len(waits), "heals"):
+        lapses = (Lapse(from_s, to_s, "no write") for from_s, to_s in itertools.pairwise([0.0, *times_s]))
+        if violation := first_violation(lapses, evidence, self, len(waits), "heals"):
             return violation
         tested = evidence.tested_calms()
         took = [at_s - calm[0] for calm, at_s in waits if at_s <= calm[1] and calm in tested]
         if waits and waits[-1][1] < math.inf and not self.proves_recovery(times_s[-2], waits[-1][0][0]):
             return Outcome("UNKNOWN", "the writes stopped right after the last heal, so they may have been sent before it", len(took), "heals")
+        if untested := untested_minority(evidence, self, len(took), "heals"):
+            return untested
         return Outcome("PASS" if took else "UNKNOWN", f"{max(took):.2f} s at most" if took else _no_calm(evidence), len(took), "heals")
 
 
@@ -94,16 +142,17 @@ class Agrees:
     program: str
     line: str
     within: float = 5.0
+    minority: bool = False
     name = "all copies agree"
 
     def judge(self, evidence: Evidence) -> Outcome:
         copies = evidence.copies_of(self.program)
         evidence = evidence.with_output_of(copies)
         checked = len(_long_calms(evidence, self.within)) * len(copies)
-        if violation := _violation(self._lapses(evidence, copies), evidence, self.within, checked, "last lines"):
+        if violation := first_violation(self._lapses(evidence, copies), evidence, self, checked, "last lines"):
             return violation
-        if dropped := _dropped_output(evidence, copies, checked, "last lines"):
-            return dropped
+        if untested := _dropped_output(evidence, copies, checked, "last lines") or untested_minority(evidence, self, checked, "last lines"):
+            return untested
         if len(copies) == 1 and re.compile(self.line).groups:
             return Outcome("UNKNOWN", "there is only one copy, so nothing was compared", checked, "last lines")
         return Outcome("PASS" if checked else "UNKNOWN", "" if checked else _no_calm(evidence), checked, "last lines")
@@ -116,14 +165,15 @@ class Agrees:
         """A process that has just started has no answer, whatever the previous one printed."""
         changes: list[tuple[float, str, str | None]] = [(life.from_s, copy, None) for copy in copies for life in evidence.lives.get(copy, ())]
         changes += [(at_s, copy, text) for copy in copies for at_s, text in evidence.lines[copy]]
-        changes += [(until_s, "", None) for _, until_s in evidence.calms]  # to report the lines at the end of a calm
+        limited = _limited(evidence, self)
+        changes += [(until_s, "", None) for _, until_s in limited]  # to report the lines at the end of a calm
         last: dict[str, tuple[float, str | None]] = dict.fromkeys(copies, (0.0, None))
         answers = {copy: self._answer(None) for copy in copies}
         counts = collections.Counter(answers.values())
         since_s: float | None = 0.0
         lapse = None
         for at_s, copy, text in sorted(changes, key=lambda change: change[0]):
-            if since_s is not None and lapse is None and _misses(Lapse(since_s, at_s, ""), evidence.calms, self.within):
+            if since_s is not None and lapse is None and _misses(Lapse(since_s, at_s, ""), limited, self.within):
                 lapse = self._describe(since_s, at_s, last, answers)
             if copy:
                 counts[answers[copy]] -= 1
@@ -154,6 +204,7 @@ class Cache:
     prefix: str
     line: str = r"^cache (\{.*\})$"
     within: float = 5.0
+    minority: bool = False
     name = "the cache equals the store"
 
     def judge(self, evidence: Evidence) -> Outcome:
@@ -164,7 +215,7 @@ class Cache:
         for copy in copies:
             printed = [(at_s, match[1]) for at_s, text in evidence.lines[copy] if (match := re.search(self.line, text))]
             if not printed:
-                return Outcome("UNKNOWN", f"{copy} printed no line that matches {self.line}", 0, "changes")
+                return Outcome("UNKNOWN", f"{copy} printed no line that matches {self.line}{evidence.error_hint()}", 0, "changes")
             known_from_s = printed[0][0] if copy in evidence.truncated else 0.0
             starts_s = [0.0, *(life.from_s for life in evidence.lives.get(copy, ()))]
             printed += [(at_s, "{}") for at_s in starts_s if at_s >= known_from_s]
@@ -172,13 +223,15 @@ class Cache:
                 lapses += (lapse for lapse in self._lapses(copy, sorted(printed), changes) if lapse.to_s - lapse.from_s >= self.within)
             except ValueError as error:
                 return Outcome("UNKNOWN", f"{copy} printed a cache that is not a JSON object: {error}", 0, "changes")
-        if violation := _violation(lapses, evidence, self.within, len(changes), "changes"):
+        if violation := first_violation(lapses, evidence, self, len(changes), "changes"):
             return violation
-        if dropped := _dropped_output(evidence, copies, len(changes), "changes"):
-            return dropped
+        changes_s = sorted(at_s for at_s, _, _ in changes)
+        if untested := (_dropped_output(evidence, copies, len(changes), "changes")
+                        or untested_minority(evidence, self, len(changes), "changes", changes_s)):
+            return untested
         last_check_s = max((healed_s for healed_s, _ in _long_calms(evidence, self.within)), default=-1.0)
         faults = [fault for fault in evidence.faults_of(["disconnect-program"], copies) if fault[0] < last_check_s]
-        missed = count_during(sorted(at_s for at_s, _, _ in changes), faults)
+        missed = count_during(changes_s, faults)
         if not missed:
             missing = f"no key below {self.prefix} changed during a fault disconnect-program of {self.program}" + evidence.missed_hint(["disconnect-program"])
             return Outcome("UNKNOWN", missing if last_check_s >= 0 else _no_calm(evidence), len(changes), "changes")
@@ -197,6 +250,7 @@ class Cache:
         store: dict[str, str | None] = {}
         cache: dict[str, str] = {}
         replaced_s: dict[tuple[str, str | None], float] = {}
+        ever_stored = {(key, value) for _, key, value in changes}
         stale: dict[str, Lapse] = {}
         applied_s = 0.0  # when the store got the newest change that the cache has applied
 
@@ -219,7 +273,8 @@ class Cache:
                     yield end(stale.pop(one), at_s)
                 elif cached != stored and one not in stale:
                     # A cache that was up to date may be ahead of the record, with a value that the key has had before.
-                    since_s = max(ended[one].from_s, replaced_s.get((one, cached), at_s)) if one in ended else at_s
+                    valid_s = replaced_s.get((one, cached), at_s if (one, cached) in ever_stored else 0.0)
+                    since_s = max(ended[one].from_s, valid_s) if one in ended else at_s
                     shown = f"{one} is {_quoted(stored)} in the store, and {_quoted(cached)} in the cache of {copy}"
                     stale[one] = Lapse(max(since_s, printed[0][0]), math.inf, f"{one} was out of date in {copy}", [copy], [(at_s, shown)])
         yield from (end(lapse, math.inf) for lapse in stale.values())

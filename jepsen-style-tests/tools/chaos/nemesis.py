@@ -7,12 +7,12 @@ from typing import Any, Callable, Protocol, Sequence
 
 from cluster import Binary, FaultRefused, Faults
 
-from chaos.kinds import FOLLOWERS, KINDS, LEADER, LEADING_COPY, Hit, Kind, listed
+from chaos.kinds import FOLLOWERS, KINDS, LEADER, LEADING_COPY, STANDBY_COPIES, USED_MEMBER, Hit, Kind, listed
 from chaos.schedule import Fault, Schedule
 from chaos.service import Service
 
 # They need a process that runs: what is done to one that is down already would be undone too early.
-_NEED_RUNNING = ("kill", "pause", "kill-program", "pause-program")
+_NEED_RUNNING = ("kill", "pause", "kill-program", "pause-program", "kill-program-parent", "power-loss-program")
 LOOK_AT_LEASE_EVERY_S = 0.05
 
 
@@ -65,7 +65,8 @@ class Nemesis:
         self._may_end: set[str] = set()  # members that a fault in force may make end themselves
         self._disk_was_full = False
         self._lease_wait: tuple[float, Callable[[], bool]] | None = None  # since when, and whether it is over
-        self._waited_s = 0.0  # for leases, in all
+        self._waited_s = 0.0  # for leases and for the service, in all
+        self._settles = False  # the next round waits for the service
         self.service: Service | None = None
         self.records: list[dict[str, Any]] = []  # as the result has them
         self.skipped = 0  # faults whose target was down already
@@ -74,6 +75,10 @@ class Nemesis:
     def down(self) -> set[str]:
         """Members and programs that a fault keeps down, or may have ended."""
         return self._down | self._may_end
+
+    @property
+    def is_broken(self) -> bool:
+        return bool(self._in_force)
 
     @property
     def next_s(self) -> float | None:
@@ -90,14 +95,21 @@ class Nemesis:
     def waits_for_lease(self) -> bool:
         """Returns whether a fault still waits for a lease to expire. Postpones the rest of the schedule once it does not."""
         if self._lease_wait is not None and self._lease_wait[1]():
-            waited_s, self._lease_wait = self._clock() - self._lease_wait[0], None
-            self._waited_s += waited_s
-            self._behind_s += waited_s
+            self.postpone(self._clock() - self._lease_wait[0])
+            self._lease_wait = None
         return self._lease_wait is not None
+
+    def postpone(self, seconds: float) -> None:
+        """Moves the rest of the schedule, and its end."""
+        self._waited_s += seconds
+        self._behind_s += seconds
 
     def advance(self) -> None:
         """Begins and ends what is due."""
         while not self.waits_for_lease() and self.next_s is not None and self.next_s <= self._clock():
+            if self._settles and not self._in_force and self.service is not None:
+                self._settles, self._lease_wait = False, (self._clock(), self.service.settling())
+                continue
             at_s, begins, number = self._steps.pop()
             if begins:
                 self._begin(number, self._schedule.faults[number])
@@ -129,9 +141,9 @@ class Nemesis:
         everybody = self._programs if kind.hits == "program" else self._members
         began_s = self._clock()
         ends_calm = not self._in_force
-        is_aimed = LEADING_COPY in fault.members or fault.past_lease
+        is_aimed = bool({LEADING_COPY, STANDBY_COPIES} & set(fault.members)) or fault.past_lease
         if ends_calm and is_aimed:
-            self._listener.broken()  # already now, because the search for the leading copy may pause copies
+            self._broken()  # already now, because the search for the leading copy may pause copies
         names = self._resolve(fault.members)
         targets = [one for name in names for one in everybody if one.name == name]
         if kind.name in _NEED_RUNNING:
@@ -139,17 +151,20 @@ class Nemesis:
         if not targets:
             self.skipped += 1
             if ends_calm and is_aimed:
-                self._listener.healed(False)
+                self._healed(False)
             return
         if ends_calm and not is_aimed:
-            self._listener.broken()
+            self._broken()
         hit = Hit(self._faults, targets, [one for one in everybody if one not in targets], fault.amount, fault.one_way,
                   self._versions, self.service.recorded_revision if self.service is not None else lambda: None)
         hit_names = [target.name for target in targets]
         text = kind.tells(hit)
-        if fault.past_lease and self.service is not None and (is_over := self.service.aim.lease_outlived(set(hit_names), self._down)):
+        if fault.past_lease and (is_over := self._lease_outlived(kind, hit)):
             self._lease_wait = began_s, is_over
             text += ", for longer than a lease"
+        elif is_aimed:
+            self.postpone(self._clock() - began_s)
+        self._settles |= fault.settle
         if kind.name in _NEED_RUNNING:
             self._down.update(hit_names)
         if kind.ends_member:
@@ -159,16 +174,29 @@ class Nemesis:
         self._in_force[number] = _Happening(kind, hit, record)
         self.records.append(record)
         if self.service is not None:
-            self.service.reach.begin(record)
+            self.service.reach.begin(record, lambda: not ends_calm or len(targets) >= len(hit.others) or self._leader() in (None, *hit_names))
         with contextlib.suppress(FaultRefused):  # a member ended just now; what was done to others is undone as ever
             kind.begin(hit)
         self._listener.happened(text)
 
+    def _lease_outlived(self, kind: Kind, hit: Hit) -> Callable[[], bool] | None:
+        of_members = kind.hits != "program"
+        if self.service is None or (of_members and not self.service.reach.uses_store()):
+            return None
+        return self.service.aim.lease_outlived({target.name for target in hit.targets}, self._down, is_outage=of_members and not hit.others)
+
     def _resolve(self, names: Sequence[str]) -> list[str]:
         """The names of members for their parts; without a leader, the first member is taken for it."""
-        if LEADING_COPY in names and self.service is not None:
-            leading = self.service.aim.leading_copy(self._down)
-            return list(dict.fromkeys(leading if name == LEADING_COPY else name for name in names))
+        if self.service is not None:
+            service = self.service
+            roles: dict[str, Callable[[], list[str]]] = {
+                LEADING_COPY: lambda: [service.aim.leading_copy(self._down)],
+                STANDBY_COPIES: lambda: service.aim.standby_copies(self._down),
+                USED_MEMBER: lambda: [service.reach.used_member(service.aim.known_leader()) or LEADER]}
+            is_of_copies = LEADING_COPY in names or STANDBY_COPIES in names
+            names = list(dict.fromkeys(one for name in names for one in (roles[name]() if name in roles else [name])))
+            if is_of_copies:
+                return names
         if not {LEADER, *FOLLOWERS} & set(names):
             return list(names)  # no need to wait for one
         everybody = [member.name for member in self._members]
@@ -210,4 +238,16 @@ class Nemesis:
         self._over = set()
         self._may_end = set()
         disk_was_full, self._disk_was_full = self._disk_was_full, False
+        self._healed(disk_was_full)
+
+    def _broken(self) -> None:
+        self._listener.broken()
+        if self.service is not None:
+            self.service.broken()
+
+    def _healed(self, disk_was_full: bool) -> None:
         self._listener.healed(disk_was_full)
+        if self.service is not None:
+            began_s = self._clock()
+            self.service.healed()
+            self.postpone(self._clock() - began_s)

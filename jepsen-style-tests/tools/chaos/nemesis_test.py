@@ -19,6 +19,7 @@ class Noted:
     def __init__(self, bench: "Bench", name: str = ""):
         self._bench = bench
         self.name = name
+        self.preload = self
 
     def is_running(self) -> bool:
         return True

@@ -1,21 +1,18 @@
-"""Runs the user's own programs beside the cluster, and records their output and their exits."""
+"""Runs a program beside the cluster, and records its output and its exits."""
 
 import collections
 import contextlib
 import os
-import re
 import signal
 import subprocess
 import threading
-from typing import IO, Callable, Mapping, Sequence
+from typing import IO, Any, Callable, Mapping, Protocol, Sequence
 
 from chaos.evidence import Life, Line
-from chaos.scenario import ZOOKEEPER_PLACE, ZOOKEEPER_VARIABLE, ProgramSpec, ScenarioError
 
 LINES_MAX = 100_000  # kept of each stream of each copy, the latest ones
 CHARACTERS_MAX = 32 << 20  # likewise
 LINE_MAX = 4 << 20  # longer lines are split
-RESTART_AFTER_S = 0.5
 READ_WITHIN_S = 0.25  # for the rest of the output; a process that has left the group may keep a pipe open
 
 
@@ -51,18 +48,30 @@ class _Output:
                 self.is_truncated = True
 
 
+class Process(Protocol):
+    """The part of subprocess.Popen that a Program uses."""
+
+    pid: int
+    stdout: Any
+    stderr: Any
+
+    def poll(self) -> int | None: ...
+
+    def wait(self) -> int: ...
+
+
 class Program:
-    """One copy. It leads a process group, which ends with it. Started by the main thread only: the kernel kills it when the
+    """A process. It leads a process group, which ends with it. Started by the main thread only: the kernel kills it when the
     thread that started it ends."""
 
     def __init__(self, name: str, command: Sequence[str], environment: Mapping[str, str], directory: str,
                  clock: Callable[[], float]):
         self.name = name
         self.on_start: Callable[[int], None] | None = None  # see cluster.links.ClientProgram
-        self._command = command
+        self._command = ["setpriv", "--pdeathsig", "KILL", "--", *command]
         self._environment = environment
         self._clock = clock
-        self._process: subprocess.Popen[str] | None = None
+        self._process: Process | None = None
         self._readers: list[threading.Thread] = []
         self._output, self._errors = (_Output(clock, os.path.join(directory, f"{name}.log")) for _ in range(2))
         self._ended: list[Life] = []
@@ -95,7 +104,7 @@ class Program:
     def is_running(self) -> bool:
         """Also records an exit."""
         if self._process is not None and self._started_s is not None and self._process.poll() is not None:
-            self._end(self._process.returncode)
+            self._end(self._process.wait())
         return self._started_s is not None
 
     def has_exited_for(self, seconds: float) -> bool:
@@ -104,15 +113,9 @@ class Program:
     def start(self) -> None:
         if self.is_running():
             return
-        if self.on_start is not None:
-            self.on_start(0)
         started_s = self._clock()
-        self._process = subprocess.Popen(
-            ["setpriv", "--pdeathsig", "KILL", "--", *self._command], env=os.environ | self._environment, encoding="utf-8",
-            errors="replace", stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE, start_new_session=True)
+        self._process = self._spawn()
         self._started_s = started_s
-        if self.on_start is not None:
-            self.on_start(self.pid)
         self._readers = [threading.Thread(target=output.read, args=(stream,), daemon=True)
                          for output, stream in ((self._output, self._process.stdout), (self._errors, self._process.stderr))]
         for reader in self._readers:
@@ -134,53 +137,25 @@ class Program:
     def resume(self) -> None:
         self.signal(signal.SIGCONT)
 
+    def _spawn(self) -> Process:
+        if self.on_start is not None:
+            self.on_start(0)
+        process = subprocess.Popen(self._command, env=os.environ | self._environment, encoding="utf-8", errors="replace",
+                                   stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE, start_new_session=True)
+        if self.on_start is not None:
+            self.on_start(process.pid)
+        return process
+
     def _end(self, status: int | None) -> None:
-        """Kills what is left of the group, as a service manager does, and reads the rest of its output."""
-        assert self._process is not None and self._started_s is not None
+        """Kills what is left of the group, as a service manager does."""
         self.signal(signal.SIGKILL)
+        self._record_end(status)
+
+    def _record_end(self, status: int | None) -> None:
+        """Waits for the process to exit, and reads the rest of its output."""
+        assert self._process is not None and self._started_s is not None
         self._process.wait()
         for reader in self._readers:
             reader.join(READ_WITHIN_S)
         self._ended.append(Life(self._started_s, self._clock(), status))
         self._started_s = None
-
-
-class Programs:
-    """All copies of a scenario's programs. A context manager: entering starts them, leaving kills them."""
-
-    def __init__(self, specs: Sequence[ProgramSpec], environment: Mapping[str, str], directory: str, clock: Callable[[], float]):
-        self.copies: list[Program] = []
-        self.restarted = {name for spec in specs if spec.restart for name in spec.names()}
-        zookeeper = environment.get(ZOOKEEPER_VARIABLE) or os.environ.get(ZOOKEEPER_VARIABLE) or ""
-        for spec in specs:
-            if not zookeeper and spec.mentions(ZOOKEEPER_PLACE):
-                raise ScenarioError(f"program {spec.name}: cannot fill in {{zookeeper}}: the cluster has no {ZOOKEEPER_VARIABLE}")
-            for number, name in enumerate(spec.names(), 1):
-                places = {"{endpoints}": environment["CONCLAVE_ENDPOINTS"], "{zookeeper}": zookeeper, "{name}": name, "{number}": str(number)}
-                own = {variable: _filled(value, places) for variable, value in spec.env.items()}
-                self.copies.append(Program(name, [_filled(word, places) for word in spec.command],
-                                           {**environment, "CONCLAVE_PROGRAM": name, "PYTHONUNBUFFERED": "1", **own}, directory, clock))
-
-    def __enter__(self) -> "Programs":
-        try:
-            for program in self.copies:
-                program.start()
-        except BaseException:
-            self.__exit__()
-            raise
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        for program in self.copies:
-            program.kill()
-
-    def look_after(self, down: set[str]) -> None:
-        """Records exits, and restarts the copies that are to be restarted. `down` are those that a fault keeps down."""
-        for program in self.copies:
-            if program.has_exited_for(RESTART_AFTER_S) and program.name in self.restarted - down:
-                program.start()
-
-
-def _filled(text: str, places: Mapping[str, str]) -> str:
-    """Replaces the placeholders, but not a shell's ${name}."""
-    return re.sub(r"(?<!\$)\{\w+\}", lambda match: places.get(match[0], match[0]), text)

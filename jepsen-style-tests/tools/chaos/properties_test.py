@@ -98,7 +98,8 @@ class LivenessTest(JudgedTest):
     def test_recovers(self):
         wanted = Recovers("k", within=1)
         self.expect("PASS", "0.50 s at most", wanted, values("a", "b", calms=[(0.5, 1.2), (1.5, 1.8)]))
-        self.expect("UNKNOWN", "sent before it", wanted, values("a", "b", calms=[(0.98, 9)]))
+        self.expect("UNKNOWN", "sent before it", wanted, values("a", "b", calms=[(0.98, 1.9)]))
+        self.expect("FAIL", "from 1.0 s on", wanted, values("a", "b", calms=[(0.98, 9)]))
         self.expect("UNKNOWN", "no heal", wanted, values("a", calms=[(0.5, 0.9)]))
         self.expect("FAIL", "no write", wanted, values("a", None, calms=[(0.5, 10)]))
 

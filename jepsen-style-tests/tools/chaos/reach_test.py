@@ -64,7 +64,7 @@ class EvidenceTest(JudgedTest):
             for reached, verdict, explanation in ((["w-1"], "PASS", ""), ([], "UNKNOWN", f"{kind} had no effect")):
                 with self.subTest(wanted=wanted, reached=reached):
                     self.expect(verdict, explanation, wanted, values(
-                        "1", "2", "3", "4", lines=lines, calms=[(1.5, 9)], faults=[fault(kind, 0.5, 1.5, "w-1", "w-2") | {"reached": reached}],
+                        "1", "2", "3", "4", lines=lines, calms=[(1.5, 5)], faults=[fault(kind, 0.5, 1.5, "w-1", "w-2") | {"reached": reached}],
                         leaders={"k": {1: "w-1"}}, lives={"w-1": [Life(0, 9)]}))
 
     def test_writes_of_a_copy_that_got_its_answers_are_no_evidence(self):

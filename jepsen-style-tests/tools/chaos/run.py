@@ -91,7 +91,7 @@ class Run:
         self._overload = Overload()
         self._load: Load | None = None
         self._recoveries = Recoveries(plan.workloads, plan.recovery_max_s)
-        self._calms: list[list[float]] = []
+        self._healed_s: float | None = None  # the last time
         self._shown = 0  # seconds of the load
         self._second = 0  # the last one that was shown
         self._ended: dict[str, str] = {}  # members that ended by themselves, and their last words
@@ -113,12 +113,14 @@ class Run:
             if self._load is not None:
                 self._load.began = self._began
             self._leaders = stack.enter_context(LeaderWatch(self._target.addresses, self._clock))
-            self._service = stack.enter_context(Service(
+            self._service = stack.enter_context(contextlib.closing(Service(
                 scenario.programs if scenario is not None else (), scenario.properties if scenario is not None else (),
-                list(self._target.addresses.values()), self._target.environment, self._target.directory, self._clock, self._target.faults))
+                self._target, self._plan.members, self._clock, self._wait)))
             self._nemesis = Nemesis(self._schedule, self._target.faults, self._target.members, self._service.copies,
                                     self._clock, self._leaders.now, self, self._plan.versions)
             self._nemesis.service = self._service
+            self._service.wait_until_up(self._display.line)
+            self._nemesis.postpone(self._clock())
             while (self._clock() < self._nemesis.end_s or self._advances_late()) and not self._stops_early():
                 self._until(min(self._nemesis.end_s, self._clock() + CHECK_EVERY_S))
             self._nemesis.heal()
@@ -151,8 +153,6 @@ class Run:
 
     def broken(self) -> None:
         self._recoveries.broken(self._clock())
-        if self._calms:
-            self._calms[-1][1] = self._clock()
 
     def happened(self, text: str) -> None:
         self._display.note(text)
@@ -161,7 +161,7 @@ class Run:
         if disk_was_full:
             lift_alarms(list(self._target.addresses.values()))
         self._recoveries.healed(self._clock())
-        self._calms.append([self._clock(), float("inf")])
+        self._healed_s = self._clock()
         self._display.note("healed")
         if self._load is not None:
             self._load.healed()
@@ -177,11 +177,21 @@ class Run:
             due = self._nemesis.next_s
             self._hear(min(end_s, now + LOOK_EVERY_S, due if due is not None else end_s) - now)
             self._nemesis.advance()
-            if int(now) > self._second:
-                self._second = int(now)
-                self._show_second()
-            self._look_after_members()
-            self._service.look_after(self._nemesis.down)
+            self._look_around()
+
+    def _wait(self, seconds: float) -> None:
+        """Does the same while the schedule stands still."""
+        end_s = self._clock() + seconds
+        while (left_s := end_s - self._clock()) > 0:
+            self._hear(min(left_s, LOOK_EVERY_S))
+            self._look_around()
+
+    def _look_around(self) -> None:
+        if (second := int(self._clock())) > self._second:
+            self._second = second
+            self._show_second()
+        self._look_after_members()
+        self._service.look_after(self._nemesis.down)
 
     def _advances_late(self) -> bool:
         """A stall of the machine must not skip the last faults. Returns whether they make the run longer."""
@@ -193,9 +203,8 @@ class Run:
         now = self._clock()
         if not self._plan.fail_fast or now < self._next_check_s:
             return False
-        calms = [(healed_s, min(until_s, now)) for healed_s, until_s in self._calms]
         failed = ENDS if self._ended else self._service.violation(
-            calms, self._nemesis.records, lambda verdict: str(self._overload.applied(verdict)["verdict"]) == "FAIL")
+            self._nemesis.records, lambda verdict: str(self._overload.applied(verdict)["verdict"]) == "FAIL")
         self._next_check_s = now + max(CHECK_EVERY_S, (self._clock() - now) / CHECK_SHARE_MAX)
         if failed is not None:
             self._stopped_s = now
@@ -204,13 +213,13 @@ class Run:
 
     def _until_calm(self) -> None:
         """Until the last heal can be judged."""
-        if not self._calms:
+        if (healed_s := self._healed_s) is None:
             return
-        healed_s = self._calms[-1][0]
+        is_settled = self._service.settling(self._overload.extends_wait)
         latest_s = healed_s + self._plan.rest_s - 1.0 + LOOK_EVERY_S
-        while ((self._clock() < latest_s or self._overload.extends_wait(healed_s, self._clock()))
-               and (self._recoveries.waits or not self._service.is_settled(healed_s))):
-            self._until(self._clock() + 0.05)
+        while ((self._recoveries.waits and (self._clock() < latest_s or self._overload.extends_wait(healed_s, self._clock())))
+               or not (self._stopped_s is not None or is_settled())):
+            self._wait(0.05)
 
     def _judge_load(self) -> list[dict[str, Any]]:
         if self._load is None:
@@ -247,13 +256,11 @@ class Run:
     def _judge_properties(self, seconds: float) -> list[dict[str, Any]]:
         found = []
         self._recoveries.broken(seconds)
-        if self._calms and self._plan.workloads:
+        if self._healed_s is not None and self._plan.workloads:
             found.append(self._recoveries.property())
         if self._target.members:
             found.append({"name": ENDS, "verdict": "FAIL" if self._ended else "PASS",
                           "explanation": "\n".join(self._ended.values()), "checked": len(self._target.members), "unit": "members"})
-        if self._calms:
-            self._calms[-1][1] = seconds
-        of_service = self._service.judge([(healed_s, until_s) for healed_s, until_s in self._calms], self._nemesis.records)
+        of_service = self._service.judge(self._nemesis.records)
         self._history.add_service(self._service.evidence, len(found))
         return found + of_service

@@ -9,7 +9,9 @@ from typing import Sequence
 from chaos.evidence import Evidence, Interval, Keys, Line, Outcome, Write, shortened
 
 SILENCING = ("pause-program", "cut-program", "disconnect-program")  # a leader can survive the loss of its lease in these
+DEPOSING = (*SILENCING, "partition-program")
 LOSING = "lose-program-answers"
+MANY_WRITES = 10
 
 
 def number_in(pattern: str, value: str | None) -> int | None:
@@ -23,11 +25,17 @@ def numbered(pattern: str, writes: Sequence[Write]) -> list[tuple[Write, int]]:
     return [(write, number) for write in writes if (number := number_in(pattern, write.value)) is not None]
 
 
-def _unreadable(pattern: str, writes: Sequence[Write]) -> str:
+def named_in(text: str, names: Sequence[str]) -> str | None:
+    """Returns the name that occurs in the text, if exactly one does."""
+    found = [name for name in names if name in text and re.search(rf"(?<![^\W_]){re.escape(name)}(?![^\W_]|-\d)", text)]
+    return found[0] if len(found) == 1 else None
+
+
+def _unreadable(pattern: str, writes: Sequence[Write], evidence: Evidence) -> str:
     """Explains why some writes could not be checked, or returns "". The key may have another value before the first number."""
     values = [write.value for write in writes if write.value is not None]
     if not values:
-        return "the key was never written"
+        return "the key was never written" + evidence.error_hint()
     checked = list(itertools.dropwhile(lambda value: number_in(pattern, value) is None, values)) or values
     odd = [value for value in checked if number_in(pattern, value) is None]
     return f"the pattern {pattern} finds no number in {len(odd)} values, such as {shortened(odd[0])!r}" if odd else ""
@@ -54,7 +62,7 @@ def _count_unanswered(writes: Sequence[Write], evidence: Evidence) -> int:
 def _came_back(copy: str, replaced_s: float, last_write_s: float, evidence: Evidence) -> bool:
     """Returns whether one process of the copy was silenced when it was replaced, and outlived that fault."""
     return any(life.from_s <= from_s <= replaced_s <= to_s < last_write_s and to_s <= life.to_s
-               for from_s, to_s in evidence.faults_of(SILENCING, [copy]) for life in evidence.lives.get(copy, ()))
+               for from_s, to_s in evidence.faults_of(DEPOSING, [copy]) for life in evidence.lives.get(copy, ()))
 
 
 @dataclasses.dataclass(frozen=True)
@@ -81,7 +89,9 @@ class OneLeader:
             if new > old:
                 hand_overs += 1
                 deposed += old in leaders and _came_back(leaders[old], write.at_s, tokens[-1][0].at_s, evidence)
-        missing = _unreadable(self.token, writes)
+        if shared := self._shared_token(tokens, evidence):
+            return shared
+        missing = _unreadable(self.token, writes, evidence)
         if not missing and not deposed:
             missing = (f"{hand_overs} hand-overs, but no leader came back after it was replaced; "
                        "that takes pause-program or cut-program on the leading copy, for longer than its lease, and another copy"
@@ -90,6 +100,20 @@ class OneLeader:
                 missing = "the leading copy could not be identified; put {name} into the values of the key, or aim a fault at leading-copy"
         return Outcome("UNKNOWN" if missing else "PASS", missing or f"{hand_overs} hand-overs, {deposed} from a leader that came back",
                        len(tokens), "writes")
+
+    def _shared_token(self, tokens: Sequence[tuple[Write, int]], evidence: Evidence) -> Outcome | None:
+        """Finds two copies that take turns with the same token. A name in a value is taken for the writer's only if another term has one
+        name in many writes, because a leader may also name the copies that it assigns work to."""
+        names = list(evidence.lines)
+        shared, names_writer = None, False
+        for token, term in itertools.groupby(tokens, lambda one: one[1]):
+            named = [(name, write) for write, _ in term if (name := named_in(write.value or "", names))]
+            turns = [next(turn) for _, turn in itertools.groupby(named, lambda one: one[0])]
+            names_writer |= len(turns) == 1 and len(named) >= MANY_WRITES
+            if shared is None and len(turns) > len(dict(turns)):
+                shared = Outcome("FAIL", f"{' and '.join(dict(turns))} took turns writing with the same token {token}", len(tokens), "writes",
+                                 turns[2][1].at_s, list(dict(turns)), [_shown(self.key, write) for _, write in turns[:3]])
+        return shared if names_writer else None
 
 
 @dataclasses.dataclass(frozen=True)
@@ -108,8 +132,10 @@ class NoLostUpdate:
             if number != before + 1:
                 return Outcome("FAIL", f"revision {write.revision}: {number} came after {before}", len(numbers), "updates", write.at_s,
                                events=[_shown(self.key, last), _shown(self.key, write)])
-        missing = _unreadable(self.number, writes)
-        if not missing and not any(numbers[0][0].at_s < from_s < numbers[-1][0].at_s for from_s, _ in evidence.faults_of(SILENCING)):
+        if numbers and writes[-1].value is None:
+            return Outcome("FAIL", f"revision {writes[-1].revision}: the counter was deleted at {numbers[-1][1]}", len(numbers), "updates", writes[-1].at_s)
+        missing = _unreadable(self.number, writes, evidence)
+        if not missing and not any(numbers[0][0].at_s < from_s and to_s < numbers[-1][0].at_s for from_s, to_s in evidence.faults_of(SILENCING)):
             missing = "no fault paused, cut off or disconnected a copy between two updates" + evidence.missed_hint(SILENCING)
         return Outcome("UNKNOWN" if missing else "PASS", missing, len(numbers), "updates")
 
@@ -125,9 +151,11 @@ class AtMostOnce:
 
     def judge(self, evidence: Evidence) -> Outcome:
         first: dict[str, tuple[str, Write]] = {}
+        without_id = 0
         for key, write in evidence.writes_of(Keys(self.prefix, is_prefix=True)):
             match = re.search(self.id, write.value) if write.value is not None else None
             if match is None or match[1] is None:
+                without_id += write.value is not None
                 continue
             if match[1] in first:
                 return Outcome("FAIL", f"request {shortened(match[1])!r} was written twice", len(first), "requests", write.at_s,
@@ -135,9 +163,10 @@ class AtMostOnce:
             first[match[1]] = key, write
         unanswered = _count_unanswered([write for _, write in first.values()], evidence)
         if unanswered:
-            return Outcome("PASS", f"{unanswered} were applied while answers were lost", len(first), "requests")
+            unchecked = f"; {without_id} values had no ID" if without_id else ""
+            return Outcome("PASS", f"{unanswered} were applied while answers were lost{unchecked}", len(first), "requests")
         if not first:
-            missing = f"the pattern {self.id} finds no ID in any value"
+            missing = f"the pattern {self.id} finds no ID in any value{evidence.error_hint()}"
         elif count_during(sorted(write.at_s for _, write in first.values()), evidence.faults_of([LOSING])):
             missing = f"the requests during {LOSING} may have come from copies that got their answers; aim that fault at all copies of all programs"
         else:

@@ -11,6 +11,7 @@ from typing import Any, Mapping, Sequence
 
 from cluster.programs import find_beside
 
+from chaos.leader_probe import LeaderProbe
 from chaos.liveness import Cache
 from chaos.properties import PROPERTIES, Property, keys_of
 from chaos.times import seconds_of
@@ -28,14 +29,26 @@ class ScenarioError(Exception):
 
 
 @dataclasses.dataclass(frozen=True)
+class Ready:
+    """A copy is up when the command succeeds with output that matches `line`. Without a command, the copy itself must print such a line."""
+
+    run: Sequence[str] = ()
+    line: str = ""
+    within: float = 120.0
+
+
+@dataclasses.dataclass(frozen=True)
 class ProgramSpec:
-    """`{endpoints}`, `{zookeeper}`, `{name}` and `{number}` in the command and in `env` are each copy's own."""
+    """The command and `env` still contain the placeholders that differ between runs or copies."""
 
     name: str
     command: tuple[str, ...]
     copies: int = 1
     restart: bool = False  # whenever it ends by itself, as a service manager does
     env: Mapping[str, str] = dataclasses.field(default_factory=dict)
+    ready: Ready | None = None
+    faults: bool = True  # generated schedules hit it
+    preload: bool = False  # with the library for disk and clock faults
 
     def names(self) -> list[str]:
         return [self.name] if self.copies == 1 else [f"{self.name}-{number}" for number in range(1, self.copies + 1)]
@@ -79,12 +92,14 @@ SETTINGS = ("time", "members", "faults", "workload", "seed", "rate", "schedule",
             "tls", "auth", "user", "grants", "zookeeper", "fail-fast")
 
 
-def _fields(what: str, fields: Any, needed: tuple[str, ...], optional: tuple[str, ...]) -> dict[str, Any]:
+def _fields(what: str, fields: Any, needed: tuple[str, ...], optional: tuple[str, ...], switches: tuple[str, ...] = ()) -> dict[str, Any]:
     if not isinstance(fields, dict):
         raise ScenarioError(f"{what}: expected {', '.join(needed + optional)}, not {fields!r}")
     for name in fields:
         if name not in needed + optional:
             raise ScenarioError(f"{what}: unknown `{name}` (expected {', '.join(needed + optional)})")
+        if name in switches and not isinstance(fields[name], bool):
+            raise ScenarioError(f"{what}: `{name}` is {fields[name]!r} (expected true or false)")
     for name in needed:
         if name not in fields:
             raise ScenarioError(f"{what}: `{name}` is missing")
@@ -119,12 +134,16 @@ def _env(what: str, env: Any) -> dict[str, str]:
 
 def _program(name: str, fields: Any, directory: str) -> ProgramSpec:
     what = f"program {name}"
-    fields = _fields(what, fields, ("command",), ("copies", "restart", "env"))
+    fields = _fields(what, fields, ("command",), ("copies", "restart", "env", "ready", "faults", "preload"), ("faults", "preload"))
     copies = fields.get("copies", 1)
     if not isinstance(copies, int) or not 1 <= copies <= COPIES_MAX:
         raise ScenarioError(f"{what}: copies are {copies!r} (expected 1 to {COPIES_MAX})")
     env = {variable: value.replace("{directory}", directory) for variable, value in _env(what, fields.get("env", {})).items()}
-    return ProgramSpec(name, _command(what, fields["command"], directory), copies, bool(fields.get("restart", False)), env)
+    ready = Ready(**_settings(f"{what}: ready", Ready, fields["ready"], directory)) if "ready" in fields else None
+    if ready is not None and not ready.run and not ready.line:
+        raise ScenarioError(f"{what}: `ready` needs `run` or `line`")
+    return ProgramSpec(name, _command(what, fields["command"], directory), copies, bool(fields.get("restart", False)), env, ready,
+                       fields.get("faults", True), fields.get("preload", False))
 
 
 def _pattern(what: str, pattern: Any, groups: int) -> str:
@@ -136,23 +155,29 @@ def _pattern(what: str, pattern: Any, groups: int) -> str:
     return str(pattern)
 
 
-def _property(fields: Any, programs: set[str], directory: str) -> Property:
-    if not isinstance(fields, dict) or len(fields) != 1 or next(iter(fields)) not in PROPERTIES:
-        raise ScenarioError(f"invalid property {fields!r} (expected one of {', '.join(PROPERTIES)}, with its settings)")
-    (kind, settings), = fields.items()
-    known = dataclasses.fields(PROPERTIES[kind])
+def _settings(kind: str, wanted: type[Property | Ready], fields: Any, directory: str) -> dict[str, Any]:
+    """Returns the validated arguments for the class."""
+    known = dataclasses.fields(wanted)
     needed = tuple(field.name for field in known if field.default is dataclasses.MISSING)
-    settings = dict(_fields(kind, settings, needed, tuple(field.name for field in known if field.name not in needed)))
-    for name in settings.keys() & {"within", "lease"}:
+    settings = dict(_fields(kind, fields, needed, tuple(field.name for field in known if field.name not in needed), ("minority",)))
+    for name in settings.keys() & {"within", "lease", "overlap", "every"}:
         settings[name] = seconds_of(settings[name])
     for name in settings.keys() & {"key", "prefix", "program"}:
         if not isinstance(settings[name], str) or (name == "key" and not settings[name]):
             raise ScenarioError(f"{kind}: `{name}` is {settings[name]!r} (expected text; put a number in quotes)")
     for name, groups in PATTERNS.items():
         if name in settings:
-            settings[name] = _pattern(f"{kind}: {name}", settings[name], 1 if PROPERTIES[kind] is Cache else groups)
+            settings[name] = _pattern(f"{kind}: {name}", settings[name], 1 if wanted is Cache else groups)
     if "run" in settings:
         settings["run"] = _command(kind, settings["run"], directory)
+    return settings
+
+
+def _property(fields: Any, programs: set[str], directory: str) -> Property:
+    if not isinstance(fields, dict) or len(fields) != 1 or next(iter(fields)) not in PROPERTIES:
+        raise ScenarioError(f"invalid property {fields!r} (expected one of {', '.join(PROPERTIES)}, with its settings)")
+    (kind, settings), = fields.items()
+    settings = _settings(kind, PROPERTIES[kind], settings, directory)
     if "program" in settings and settings["program"] not in programs:
         raise ScenarioError(f"{kind}: there is no program {settings['program']!r}")
     return PROPERTIES[kind](**settings)
@@ -163,7 +188,13 @@ def parse(programs: Any, properties: Any, directory: str) -> tuple[tuple[Program
     if not isinstance(programs, dict) or not isinstance(properties, list):
         raise ScenarioError("`programs` must map names to programs, and `properties` must be a list, with a dash before each property")
     specs = tuple(_program(str(name), program, directory) for name, program in programs.items())
-    return specs, tuple(_property(one, {spec.name for spec in specs}, directory) for one in properties)
+    wanted = tuple(_property(one, {spec.name for spec in specs}, directory) for one in properties)
+    probes = [one for one in wanted if isinstance(one, LeaderProbe)]
+    if len({probe.program for probe in probes}) < len(probes):
+        raise ScenarioError("leader-probe: a program can have only one")
+    if any(not 0 < probe.every < probe.within for probe in probes):
+        raise ScenarioError("leader-probe: `every` must be above 0 and below `within`")
+    return specs, wanted
 
 
 def load(path: str) -> Scenario:

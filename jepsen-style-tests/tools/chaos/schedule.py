@@ -3,14 +3,15 @@
 import dataclasses
 import itertools
 import json
-from typing import Any, Collection, Iterable, Sequence
+from typing import Any, Collection, Iterable, Mapping, Sequence
 
 from chaos.dice import Dice
-from chaos.kinds import FOLLOWERS, KINDS, LEADER, LEADING_COPY, Kind
+from chaos.kinds import FOLLOWERS, KINDS, LEADER, LEADING_COPY, STANDBY_COPIES, USED_MEMBER, Kind
 from chaos.yaml_text import parse_yaml
 
 LEAD_IN_S = 1.0  # load without faults, at first
 ROUNDS_S = (1.0, 2.0, 4.0, 8.0)  # how long faults last together
+RANDOM_ROUNDS, ROUND_S = 3, 4.0
 SHORTEST_S = 0.5
 FAULTS_AT_ONCE = (1, 1, 1, 2, 2, 3)
 OUTAGE, OUTAGE_FROM_S = "power-loss", 30.0  # a schedule of this length has a power loss of all members
@@ -19,7 +20,8 @@ OUTAGE, OUTAGE_FROM_S = "power-loss", 30.0  # a schedule of this length has a po
 @dataclasses.dataclass(frozen=True)
 class Fault:
     """`members` are names, or "leader", "follower1", ..., "leading-copy": those are decided when it happens. With `past_lease`, a
-    fault of programs first lasts until their leases have expired, and then for `for_s`."""
+    fault first lasts until the service's leases have expired, and then for `for_s`. With `settle`, the next round waits until the
+    service has outlived its leases without faults."""
 
     kind: str
     at_s: float
@@ -28,6 +30,7 @@ class Fault:
     amount: float = 0.0
     one_way: bool = False
     past_lease: bool = False
+    settle: bool = False
 
     @property
     def end_s(self) -> float:
@@ -36,7 +39,7 @@ class Fault:
     def to_dict(self) -> dict[str, Any]:
         """Only what differs from the defaults."""
         fields = {field.name: getattr(self, field.name) for field in dataclasses.fields(self)}
-        defaults = {"amount": 0.0, "one_way": False, "past_lease": False}
+        defaults = {"amount": 0.0, "one_way": False, "past_lease": False, "settle": False}
         return {name: list(value) if name == "members" else value
                 for name, value in fields.items() if name not in defaults or value != defaults[name]}
 
@@ -44,12 +47,14 @@ class Fault:
     def of(fields: Any, members: Sequence[str], programs: Sequence[str]) -> "Fault":
         """Of what a file says; raises ValueError."""
         if not isinstance(fields, dict) or not fields.keys() <= {field.name for field in dataclasses.fields(Fault)}:
-            raise ValueError(f"invalid fault {fields} (expected kind, at_s, for_s, members, and optionally amount, one_way, past_lease)")
+            raise ValueError(f"invalid fault {fields} (expected kind, at_s, for_s, members, and optionally amount, one_way, past_lease, settle)")
         kind = KINDS.get(fields.get("kind", ""))
         if kind is None:
             raise ValueError(f"unknown kind of fault {fields.get('kind')!r} (expected one of {', '.join(KINDS)})")
         names = fields.get("members")
-        known = {*programs, *([LEADING_COPY] if programs else [])} if kind.hits == "program" else {*members, LEADER, *FOLLOWERS[: len(members) - 1]}
+        known = {*programs} if kind.hits == "program" else {*members, LEADER, *FOLLOWERS[: len(members) - 1]}
+        if programs:
+            known |= {LEADING_COPY, STANDBY_COPIES} if kind.hits == "program" else {USED_MEMBER}
         if not isinstance(names, list) or not names or not set(names) <= known:
             raise ValueError(f"{kind.name}: members are {names} (expected a list of {', '.join(sorted(known))})")
         if (kind.hits == "pair" and len(names) != 2) or (kind.hits == "side" and len(names) >= len(members)):
@@ -57,13 +62,13 @@ class Fault:
         try:
             fault = Fault(kind.name, float(fields["at_s"]), float(fields["for_s"]), tuple(names),
                           float(fields.get("amount", kind.amounts[0])), bool(fields.get("one_way", False)),
-                          bool(fields.get("past_lease", False)))
+                          bool(fields.get("past_lease", False)), bool(fields.get("settle", False)))
         except (KeyError, TypeError, ValueError) as error:
             raise ValueError(f"{kind.name}: needs at_s and for_s, in seconds ({error!r})") from None
         if not (0 <= fault.at_s < 1e6 and 0 < fault.for_s < 1e6):
             raise ValueError(f"{kind.name}: invalid timing: at {fault.at_s:g} s for {fault.for_s:g} s")
-        if fault.past_lease and kind.hits != "program":
-            raise ValueError(f"{kind.name}: past_lease is only for faults of programs")
+        if fault.past_lease and not programs:
+            raise ValueError(f"{kind.name}: past_lease needs a run with your programs")
         return fault
 
 
@@ -125,15 +130,21 @@ def _with_outage(faults: list[Fault], members: Sequence[str]) -> list[Fault]:
         return faults
     if losses:
         return [dataclasses.replace(fault, members=tuple(members)) if fault is losses[0] else fault for fault in faults]
-    hosts = [fault for fault in faults if not KINDS[fault.kind].alone and KINDS[fault.kind].hits != "program"]
+    hosts = [fault for fault in faults if not KINDS[fault.kind].alone and KINDS[fault.kind].hits != "program" and not fault.settle]
     host = min(reversed(hosts), key=lambda fault: fault.for_s, default=None)
     return faults if host is None else [*faults, Fault(OUTAGE, host.at_s, host.for_s, tuple(members))]
 
 
+def random_rounds_s(rest_s: float) -> float:
+    """Returns the time that a default run keeps for random faults, after the rounds for a service."""
+    return RANDOM_ROUNDS * (rest_s + ROUND_S)
+
+
 def draw(seed: int, seconds: float, members: Sequence[str], kinds: Iterable[str], rest_s: float,
-         programs: Sequence[str] = (), rounds: Sequence[Sequence[Fault]] = ()) -> Schedule:
+         programs: Sequence[str] = (), rounds: Sequence[Sequence[Fault]] = (), targets: Mapping[str, Sequence[str]] | None = None) -> Schedule:
     """Rounds of one to three faults of these kinds, which must be possible. Each round ends with everything healed, and `rest_s` without faults follow it, in which
-    service is to return. The given `rounds` come first, unless they would take up the whole time, and later one of them after every two drawn rounds."""
+    service is to return. The given `rounds` come first, unless they would take up the whole time, and later one of them after every two drawn rounds.
+    `targets` are the programs for the kinds that cannot hit all."""
     dice = Dice(seed)
     kinds = list(kinds)
     deck = _Deck(dice, [KINDS[kind] for kind in kinds])
@@ -143,7 +154,7 @@ def draw(seed: int, seconds: float, members: Sequence[str], kinds: Iterable[str]
     first_drawn = [kind for kind in kinds if rounds and KINDS[kind].hits != "program" and kind != "compact"]  # the cluster gets a fault too
     later = itertools.cycle([one for given in rounds or [()] for one in ((), (), given)])
     while (longest := seconds - rest_s - begin) >= SHORTEST_S:
-        given = opening.pop(0) if opening and (not faults or begin < seconds * 0.6) else next(later)
+        given = opening.pop(0) if opening and (not faults or begin < max(seconds * 0.6, seconds - random_rounds_s(rest_s))) else next(later)
         if given and (length := max(fault.end_s for fault in given)) <= longest:
             faults += [dataclasses.replace(fault, at_s=round(begin + fault.at_s, 3)) for fault in given]
             begin += length + rest_s + dice.between(0, 1)
@@ -155,7 +166,7 @@ def draw(seed: int, seconds: float, members: Sequence[str], kinds: Iterable[str]
                 break
             at = begin if number == 0 else dice.between(begin, end - SHORTEST_S / 2)
             until = dice.between(at + SHORTEST_S / 2, end) if number > 0 and kind.end is not None else end
-            faults.append(Fault(kind.name, round(at, 3), round(until - at, 3), kind.draw(dice, members, programs),
+            faults.append(Fault(kind.name, round(at, 3), round(until - at, 3), kind.draw(dice, members, (targets or {}).get(kind.name, programs)),
                                 dice.pick(kind.amounts), kind.may_be_one_way and dice.chance(1 / 3)))
             if kind.alone:
                 break

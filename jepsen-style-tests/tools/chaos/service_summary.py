@@ -5,14 +5,18 @@ import collections
 from typing import Any, Sequence
 
 from chaos.evidence import Evidence, Keys, shortened
-from chaos.properties import Property, keys_of
+from chaos.leader_probe import LeaderProbe
+from chaos.properties import ELECTIONS, Property, keys_of
 from chaos.safety import OneLeader, numbered
 
 LINES_AROUND = 400  # before a violation and after it, and at the end of the run; for all copies together
 LINES_MIN = 5  # of each copy
 
 
-def _terms(wanted: OneLeader, evidence: Evidence) -> list[dict[str, Any]]:
+def _terms(wanted: OneLeader | LeaderProbe, evidence: Evidence) -> list[dict[str, Any]]:
+    if isinstance(wanted, LeaderProbe):
+        return [{"key": wanted.program, "copy": copy, "token": None, "from_s": round(from_s, 3), "to_s": round(to_s, 3), "writes": 0}
+                for from_s, to_s, copy in wanted.terms(evidence)]
     terms: dict[int, dict[str, Any]] = {}
     for write, token in numbered(wanted.token, evidence.writes.get(wanted.key, ())):
         term = terms.setdefault(token, {"key": wanted.key, "copy": evidence.leaders.get(wanted.key, {}).get(token), "token": token,
@@ -41,7 +45,7 @@ def summarize(properties: Sequence[Property], evidence: Evidence, verdicts: Sequ
     """Returns the field `service` of a result."""
     return {
         "copies": list(evidence.lines),
-        "terms": [term for wanted in properties if isinstance(wanted, OneLeader) for term in _terms(wanted, evidence)],
+        "terms": [term for wanted in properties if isinstance(wanted, ELECTIONS) for term in _terms(wanted, evidence)],
         "writes": {keys.text: _writes_per_second(keys, evidence) for keys in map(keys_of, properties) if keys is not None},
         "output": _output(evidence, [verdict["at_s"] for verdict in verdicts if "at_s" in verdict]),
         "exits": [{"at_s": round(life.to_s, 3), "copy": copy, "status": life.status}

@@ -20,11 +20,11 @@ from cluster.programs import find_beside
 
 from chaos.catalogue import PYTHON, path_of
 from chaos.load import ZOOKEEPER, workloads_of
-from chaos.kinds import KINDS, LEADING_COPY, Kind
+from chaos.kinds import KINDS, LEADING_COPY, STANDBY_COPIES, Kind
+from chaos.properties import ELECTIONS
 from chaos.run import Plan, rest_after_heal_s
-from chaos.safety import OneLeader
-from chaos.scenario import ZOOKEEPER_VARIABLE, Scenario, load
-from chaos.schedule import LEAD_IN_S, SHORTEST_S, Fault, Schedule, draw
+from chaos.scenario import ZOOKEEPER_VARIABLE, ProgramSpec, Scenario, load
+from chaos.schedule import LEAD_IN_S, SHORTEST_S, Fault, Schedule, draw, random_rounds_s
 from chaos.security import Security, command_words, switch
 from chaos.server_flags import server_flags
 from chaos.service_rounds import service_rounds
@@ -33,7 +33,7 @@ from chaos.times import seconds_of, text_of
 
 MEMBERS_MAX = 9
 DEFAULT_S = 60
-RANDOM_ROUNDS, ROUND_S = 3, 4.0  # about as many follow those for a service, by default
+DEFAULT_KINDS = "default"
 
 
 def find_server(name: str) -> Binary:
@@ -126,23 +126,28 @@ class Settings:
     def seconds(self) -> float:
         """By default there is time for all rounds that test the user's service, and then for random faults."""
         rounds_s = sum(max(fault.end_s for fault in faults) + self.rest_s + 1 for faults in self._service_rounds())
-        random_s = RANDOM_ROUNDS * (self.rest_s + ROUND_S) if rounds_s else 0
+        random_s = random_rounds_s(self.rest_s) if rounds_s else 0
         return seconds_of(self._get("time", max(DEFAULT_S, math.ceil(rounds_s + random_s))))
 
     def _service_rounds(self) -> list[list[Fault]]:
-        return service_rounds(self.seed, self.scenario, self.kinds) if self.scenario is not None else []
+        return service_rounds(self.seed, self.scenario, self.kinds, self.member_names) if self.scenario is not None else []
 
     def drawn(self) -> Schedule:
         """Returns the seed's schedule."""
-        return draw(self.seed, self.seconds, self.member_names, self.kinds, self.rest_s, self.program_names, self._service_rounds())
+        targets = {name: KINDS[name].targets(self._programs) for name in self.kinds}
+        return draw(self.seed, self.seconds, self.member_names, self.kinds, self.rest_s, self.program_names, self._service_rounds(), targets)
 
     @property
     def has_schedule(self) -> bool:
         return self._get("schedule", None) is not None
 
     @property
+    def _programs(self) -> tuple[ProgramSpec, ...]:
+        return self.scenario.programs if self.scenario is not None else ()
+
+    @property
     def program_names(self) -> list[str]:
-        return [name for program in self.scenario.programs for name in program.names()] if self.scenario is not None else []
+        return [name for program in self._programs for name in program.names()]
 
     @property
     def member_names(self) -> list[str]:
@@ -154,6 +159,8 @@ class Settings:
         if kind.hits == "program":
             if not self.program_names:
                 return "the run has none of your programs"
+            if not kind.targets(self._programs):
+                return f"it can hit none of your programs ({kind.does})"
             return "the cluster is external, so its traffic does not pass through a proxy" if kind.needs and self.server is None else None
         if self.server is None:
             return "the cluster is external, so its members cannot be controlled"
@@ -169,7 +176,9 @@ class Settings:
         asked = self._get("faults", None)
         if asked in ("none", []):
             return []
-        names = _words(asked) if asked is not None else list(KINDS)
+        named = _words(asked) if asked is not None else [DEFAULT_KINDS]
+        defaults = [kind.name for kind in KINDS.values() if kind.is_default and kind.name not in named]
+        names = [name for word in named for name in (defaults if word == DEFAULT_KINDS else [word])]
         if unknown := set(names) - KINDS.keys():
             raise Refused(f"unknown kind of fault {', '.join(sorted(unknown))} (expected some of {', '.join(KINDS)})")
         usable: list[str] = []
@@ -178,9 +187,9 @@ class Settings:
             reason = self._why_not(KINDS[name])
             if reason is None:
                 usable.append(name)
-            elif asked is not None:
+            elif name in named:
                 raise Refused(f"no {name}: {reason}")
-            elif (KINDS[name].hits != "program" or self.program_names) and not KINDS[name].needs_version:
+            elif (KINDS[name].hits != "program" or KINDS[name].targets(self._programs)) and not KINDS[name].needs_version:
                 left_out.setdefault(reason, []).append(name)
         for reason, without in left_out.items():
             print(f"without {', '.join(without)}: {reason}", file=sys.stderr)
@@ -211,9 +220,9 @@ class Settings:
             with open(text, "rb") as file:
                 text = file.read()
         schedule = Schedule.parse(text if isinstance(text, (str, bytes)) else json.dumps(text), self.member_names, self.program_names)
-        has_leader = self.scenario is not None and any(isinstance(wanted, OneLeader) for wanted in self.scenario.properties)
-        if not has_leader and any(LEADING_COPY in fault.members for fault in schedule.faults):
-            raise Refused(f"cannot aim at {LEADING_COPY}: the scenario has no property one-leader")
+        has_leader = self.scenario is not None and any(isinstance(wanted, ELECTIONS) for wanted in self.scenario.properties)
+        if not has_leader and (aimed := {LEADING_COPY, STANDBY_COPIES} & {name for fault in schedule.faults for name in fault.members}):
+            raise Refused(f"cannot aim at {min(aimed)}: the scenario has no property one-leader or leader-probe")
         for name in dict.fromkeys(fault.kind for fault in schedule.faults):
             reason = self._why_not(KINDS[name])
             if reason is not None:
@@ -223,7 +232,7 @@ class Settings:
     def plan(self) -> Plan:
         clients = find_clients()
         workloads = self.workloads(clients)
-        for program in self.scenario.programs if self.scenario is not None else ():
+        for program in self._programs:
             _check_executable(program.command[0], program.name)
         endpoints = _words(self._arguments.endpoints or "")
         who = f"{self.members} members of {self.server.kind}" if self.server is not None else f"the cluster at {endpoints[0]}"

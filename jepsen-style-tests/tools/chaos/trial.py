@@ -14,7 +14,7 @@ import contextlib
 import datetime
 import os
 import time
-from typing import Any, Iterator, Mapping, Sequence, TypeVar
+from typing import Any, Callable, Iterator, Mapping, Sequence, TypeVar
 
 from cluster import HANG_LIMIT_S, Binary, Cluster, Member, MemberFailed
 from cluster.programs import find_beside
@@ -34,7 +34,7 @@ from chaos.schedule import Fault, Schedule
 from chaos.security import as_root
 from chaos.service import Service
 from chaos.store import NoAnswer, ask
-from chaos.target import Refused, lift_alarms
+from chaos.target import Refused, Target, lift_alarms
 
 RETURNS_WITHIN_S = 5.0
 BROKEN = (AssertionError, TimeoutError, MemberFailed)  # what a scenario raises when something did not come about
@@ -64,7 +64,7 @@ class Trial:
         self._service: Service | None = None
         self._service_summary: dict[str, Any] | None = None  # of the last service
         self._copies: list[Program] = []  # of its programs
-        self._calms: list[list[float]] = []  # from a heal to the next fault, while there is a service
+        self._healed_s: float | None = None  # the last time
         self._recoveries = Recoveries((), 0)
         self._overload = Overload()
         self._members: dict[str, None] = {}  # the names of all that there were, in order
@@ -187,27 +187,29 @@ class Trial:
         self._resources.append({"name": name, "unit": unit, "samples": [[round(at_s, 3), round(value, 3)] for at_s, value in samples]})
 
     @contextlib.contextmanager
-    def service(self, programs: Mapping[str, Any], properties: Sequence[Any] = ()) -> Iterator[None]:
+    def service(self, programs: Mapping[str, Any], properties: Sequence[Any] = ()) -> Iterator[Callable[[], dict[str, Any]]]:
         """Programs beside the cluster until the block ends, and what they must keep: both in the words of scenarios in YAML. Paths are
-        taken from the working directory."""
+        taken from the working directory. The block begins when the service is up, and gets a function that returns the record so far."""
         assert self._cluster is not None and self._nemesis is not None, "a service needs a cluster"
         specs, wanted = parse(dict(programs), list(properties), os.getcwd())
         cluster, nemesis = self._cluster, self._nemesis
-        self._calms = []
-        with Service(specs, wanted, cluster.endpoints, cluster.environment, cluster.directory, self.clock, cluster.faults) as service:
+        target = Target(dict(zip(cluster.endpoints, cluster.endpoints, strict=True)), cluster.client_endpoints, cluster.directory,
+                        cluster.environment, cluster.members, cluster.faults)
+        with contextlib.closing(Service(specs, wanted, target, cluster.size, self.clock, self.wait)) as service:
             self._service = nemesis.service = service
             self._copies += service.copies
             try:
-                yield
-                latest_s = self._calms[-1][0] + max((one.within for one in wanted), default=0.0) if self._calms else 0.0
-                while self._may_wait(latest_s) and not service.is_settled(self._calms[-1][0]):
+                if not nemesis.is_broken:
+                    service.wait_until_up(self.happened)
+                yield lambda: service.record(nemesis.records).to_dict()
+                is_settled = service.settling(self._overload.extends_wait)
+                while not is_settled():
                     self.wait(LOOK_EVERY_S)
             finally:
                 self._service = nemesis.service = None
                 self._copies.clear()
-            self._end_calm()
             first = len(self._checks)
-            self._checks += service.judge([(healed_s, until_s) for healed_s, until_s in self._calms], nemesis.records)
+            self._checks += service.judge(nemesis.records)
             self._service_summary = service.summary
             self._history.add_service(service.evidence, first, {"programs": dict(programs), "properties": list(properties)})
 
@@ -273,7 +275,6 @@ class Trial:
         while self._load is not None and self._load.hear(0) is not None:
             pass  # a scenario may not have waited since the last heal
         self._recoveries.broken(self.clock())
-        self._end_calm()
 
     def happened(self, text: str) -> None:
         self._display.line(f"{self.clock():5.0f} s  {text}")
@@ -281,7 +282,7 @@ class Trial:
     def healed(self, disk_was_full: bool) -> None:
         if disk_was_full and self._cluster is not None:
             lift_alarms(self._cluster.endpoints)
-        self._calms.append([self.clock(), float("inf")])
+        self._healed_s = self.clock()
         self._display.line(f"{self.clock():5.0f} s  healed")
         self._recoveries.healed(self.clock())
         if self._load is not None:
@@ -289,8 +290,4 @@ class Trial:
 
     def _may_wait(self, latest_s: float) -> bool:
         """Returns true while a service still has time to recover from the last heal."""
-        return self.clock() < latest_s or (bool(self._calms) and self._overload.extends_wait(self._calms[-1][0], self.clock()))
-
-    def _end_calm(self) -> None:
-        if self._calms and self._calms[-1][1] == float("inf"):
-            self._calms[-1][1] = self.clock()
+        return self.clock() < latest_s or (self._healed_s is not None and self._overload.extends_wait(self._healed_s, self.clock()))

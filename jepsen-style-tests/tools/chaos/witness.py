@@ -1,7 +1,6 @@
 """Records every write to some keys, in order, from watches on the store itself."""
 
 import contextlib
-import itertools
 import threading
 import time
 from typing import Any, Callable, Iterable, Sequence
@@ -15,7 +14,7 @@ RETRY_AFTER_S = 0.05
 
 
 class _Watch:
-    """Follows one key or prefix on a thread of its own, and resumes at another member when its connection ends."""
+    """Follows one key or prefix at a majority of the members, so that a fault of a minority does not delay the record."""
 
     def __init__(self, addresses: Sequence[str], keys: Keys, clock: Callable[[], float]):
         self.keys = keys
@@ -25,24 +24,25 @@ class _Watch:
         self._range = prefix_range(keys.text) if keys.is_prefix else {"key": encoded(keys.text)}
         self._lock = threading.Lock()
         self._stop = threading.Event()
-        self._stream: Stream | None = None
+        self._streams: dict[str, Stream] = {}
         self._writes: dict[str, list[Write]] = {}
         self._revision = 0  # all writes up to it are recorded
-        self._thread = threading.Thread(target=self._follow, daemon=True)
+        self._threads = [threading.Thread(target=self._follow, args=(address,), daemon=True) for address in addresses[:len(addresses) // 2 + 1]]
 
     def start(self) -> None:
         """Records the present values first. Raises NoAnswer."""
         found = ask_any(self._addresses, "kv/range", HANG_LIMIT_S, **self._range)
         self._record([{"kv": pair} for pair in found.get("kvs", ())])
         self._revision = int(found["header"]["revision"])
-        self._thread.start()
+        for thread in self._threads:
+            thread.start()
 
     def close(self) -> None:
         self._stop.set()
-        while self._thread.is_alive():
-            if self._stream is not None:
-                self._stream.close()  # again and again, because the thread may be about to connect
-            self._thread.join(RETRY_AFTER_S)
+        while any(thread.is_alive() for thread in self._threads):
+            for stream in list(self._streams.values()):
+                stream.close()  # again and again, because a thread may be about to connect
+            time.sleep(RETRY_AFTER_S)
 
     def writes(self, last: int = 0) -> dict[str, list[Write]]:
         with self._lock:
@@ -64,10 +64,10 @@ class _Watch:
         recorded = {key: last.revision for key, (last,) in self.writes(last=1).items() if last.value is not None}
         return recorded == {decoded(pair["key"]): int(pair["mod_revision"]) for pair in found.get("kvs", ())}
 
-    def _follow(self) -> None:
-        for address in itertools.cycle(self._addresses):
-            self._stream = Stream(address, "watch", {"create_request": {**self._range, "start_revision": self._revision + 1}})
-            for response in self._stream:
+    def _follow(self, address: str) -> None:
+        while True:
+            stream = self._streams[address] = Stream(address, "watch", {"create_request": {**self._range, "start_revision": self._revision + 1}})
+            for response in stream:
                 self._record(response.get("events", ()))
                 if "compact_revision" in response:
                     self._skip_to(int(response["compact_revision"]))
@@ -79,13 +79,16 @@ class _Watch:
     def _skip_to(self, compacted: int) -> None:
         """A compaction loses nothing if the keys had not changed since the last recorded write."""
         with contextlib.suppress(NoAnswer):  # the next watch comes here again
-            self.is_complete = self._equals(ask_any(self._addresses, "kv/range", 0, keys_only=True, revision=compacted, **self._range))
-            self._revision = compacted
+            is_unchanged = self._equals(ask_any(self._addresses, "kv/range", 0, keys_only=True, revision=compacted, **self._range))
+            with self._lock:
+                if self._revision < compacted:  # or another member has delivered the writes
+                    self.is_complete &= is_unchanged
+                    self._revision = compacted
 
     def _record(self, events: Iterable[dict[str, Any]]) -> None:
-        at_s = self._clock()
         with self._lock:
-            for event in events:
+            at_s = self._clock()
+            for event in [event for event in events if self.is_complete and int(event["kv"]["mod_revision"]) > self._revision]:
                 pair = event["kv"]
                 self._revision = int(pair["mod_revision"])
                 value = None if event.get("type") == "DELETE" else decoded(pair.get("value", ""))
@@ -113,9 +116,9 @@ class Witness:
         for watch in self._watches:
             watch.close()
 
-    def writes(self) -> dict[str, list[Write]]:
-        """Returns all writes, by key."""
-        return {key: writes for watch in self._watches for key, writes in watch.writes().items()}
+    def writes(self, last: int = 0) -> dict[str, list[Write]]:
+        """Returns all writes, or only the last ones, by key."""
+        return {key: writes for watch in self._watches for key, writes in watch.writes(last).items()}
 
     def complete(self) -> list[Keys]:
         """Returns the keys whose record has no gap, although it may be behind the store."""

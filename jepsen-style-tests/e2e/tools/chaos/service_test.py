@@ -87,13 +87,15 @@ class ServiceTest(unittest.TestCase):
             quiet, busy = Keys("quiet"), Keys("busy/", is_prefix=True)
             call("kv/put", key=encoded("quiet"), value=encoded("before"))
             with Witness(cluster.client_endpoints, [quiet, busy, Keys("busy/a")], time.monotonic) as witness:
-                cluster.faults.cut_clients(cluster.members[0])
+                for member in cluster.members:
+                    cluster.faults.cut_clients(member)
                 call("kv/put", key=encoded("busy/a"))
                 call("kv/put", key=encoded("other"))
                 call("kv/compaction", revision=call("kv/put", key=encoded("other")))
                 for endpoint in cluster.endpoints:  # each member has applied the compaction once it answers
                     ask_any([endpoint], "kv/range", HANG_LIMIT_S, key=encoded("other"))
-                cluster.faults.reset(cluster.members[0])  # discards the event that the cut holds back
+                for member in cluster.members:
+                    cluster.faults.reset(member)  # discards the event that the cut holds back
                 cluster.faults.heal()
                 revision = call("kv/put", key=encoded("quiet"), value=encoded("after"))
                 self.assertEqual(witness.catch_up(HANG_LIMIT_S), {quiet: revision, busy: None})
