@@ -15,7 +15,7 @@ PARENT = "kill-program-parent"
 
 class Term(NamedTuple):
     """Consecutive answers of one copy that it leads. The times are certain however slow the probe is: from the arrival of the first answer
-    to the start of the last question."""
+    to the start of the last question. With a single answer, `to_s` is therefore before `from_s`."""
 
     from_s: float
     to_s: float
@@ -45,7 +45,7 @@ class LeaderProbe:
                                                          for from_s, to_s in halts) else None for answer in evidence.answers.get(copy, ())]
             for _, group in itertools.groupby(claims, bool):
                 if answers := list(filter(None, group)):
-                    terms.append(Term(answers[0].answered_s, max(answers[0].answered_s, answers[-1].asked_s), copy))
+                    terms.append(Term(answers[0].answered_s, answers[-1].asked_s, copy))
         return sorted(terms)
 
     def judge(self, evidence: Evidence) -> Outcome:
@@ -65,11 +65,13 @@ class LeaderProbe:
 
     def _two_leaders(self, terms: Sequence[Term], checked: int) -> Outcome | None:
         longest: Iterator[Term] = itertools.accumulate(terms, lambda old, new: new if new.to_s > old.to_s else old)
-        both = [(old, new, to_s) for old, new in zip(longest, terms[1:], strict=False) if (to_s := min(old.to_s, new.to_s)) - new.from_s > self.overlap]
+        overlaps = [(old, new, max(new.from_s, min(old.to_s, new.to_s))) for old, new in zip(longest, terms[1:], strict=False)
+                    if new.from_s < old.to_s and old.from_s < new.to_s]
+        both = [(old, new, to_s) for old, new, to_s in overlaps if to_s - new.from_s >= self.overlap]
         if not both:
             return None
         old, new, to_s = both[0]
-        events = [(term.from_s, f"{term.copy} answered that it leads, until {term.to_s:.3f} s") for term in (old, new)]
+        events = [(term.from_s, f"{term.copy} began to answer that it leads") for term in (old, new)]
         misses = [(term.from_s, until_s) for _, term, until_s in both] if self.overlap else []
         return Outcome("FAIL", f"{old.copy} and {new.copy} both led for {to_s - new.from_s:.1f} s", checked, "answers", new.from_s + self.overlap,
                        [old.copy, new.copy], events, misses)
@@ -79,5 +81,5 @@ def _vacancies(terms: Sequence[Term]) -> Iterator[Lapse]:
     since_s = 0.0
     for term in terms:
         yield Lapse(since_s, term.from_s, "no copy led")
-        since_s = max(since_s, term.to_s)
+        since_s = max(since_s, term.from_s, term.to_s)
     yield Lapse(since_s, math.inf, "no copy led")

@@ -15,7 +15,7 @@ LINES_MIN = 5  # of each copy
 
 def _terms(wanted: OneLeader | LeaderProbe, evidence: Evidence) -> list[dict[str, Any]]:
     if isinstance(wanted, LeaderProbe):
-        return [{"key": wanted.program, "copy": copy, "token": None, "from_s": round(from_s, 3), "to_s": round(to_s, 3), "writes": 0}
+        return [{"key": wanted.program, "copy": copy, "token": None, "from_s": round(from_s, 3), "to_s": round(max(from_s, to_s), 3), "writes": 0}
                 for from_s, to_s, copy in wanted.terms(evidence)]
     terms: dict[int, dict[str, Any]] = {}
     for write, token in numbered(wanted.token, evidence.writes.get(wanted.key, ())):
