@@ -4,7 +4,7 @@ import bisect
 import sys
 from typing import Any, TextIO
 
-from chaos.headline import counted
+from chaos.headline import counted_faults
 
 LINES_BEFORE, LINES_AFTER = 6, 3  # of the programs' output, around a violation
 ROWS_MAX = 8  # of a violation's events
@@ -55,7 +55,8 @@ def _timed(at_s: float | None, text: str) -> str:
 def _leaders_before(service: dict[str, Any], at_s: float) -> list[str]:
     """Returns a line for each of the last terms that began until then."""
     terms = sorted((term for term in service["terms"] if term["from_s"] <= at_s), key=lambda term: float(term["from_s"]))
-    return [_timed(term["from_s"], f"{term['copy'] or 'an unknown copy'} wrote {term['key']} with token {term['token']}"
+    return [_timed(term["from_s"], f"{term['copy'] or 'an unknown copy'} "
+                   + ("led" if term["token"] is None else f"wrote {term['key']} with token {term['token']}")
                    + ("" if term["to_s"] is None else f" until {term['to_s']:.3f} s")) for term in terms[-TERMS_MAX:]]
 
 
@@ -104,5 +105,5 @@ def summary(result: dict[str, Any]) -> list[str]:
         lines += ["", "These checks could not be decided:", *undecided, ""]
     operations = sum(second["ok"] for second in result["clients"])
     answered = f", {operations:,} operations answered" if operations > 0 else ""
-    lines.append(f"{result['verdict']}: {plain(result['title'])}, {counted(len(result['faults']), 'fault')}{answered}")
+    lines.append(f"{result['verdict']}: {plain(result['title'])}, {counted_faults(result)}{answered}")
     return lines

@@ -36,6 +36,25 @@ def checks(result: dict[str, Any]) -> list[tuple[str, dict[str, Any]]]:
             *((one["name"], one) for one in result["properties"])]
 
 
+def had_effect(fault: dict[str, Any], result: dict[str, Any]) -> bool:
+    """Returns false if the fault reached none of its targets. Workloads use all members, so every fault of a member reaches them."""
+    return fault.get("reached") != [] or (bool(result["clients"] or result["verdicts"]) and "program" not in fault["kind"])
+
+
+def effective_faults(result: dict[str, Any]) -> list[dict[str, Any]]:
+    return [fault for fault in result["faults"] if had_effect(fault, result)]
+
+
+def _without_effect(result: dict[str, Any]) -> str:
+    missed = len(result["faults"]) - len(effective_faults(result))
+    return f" ({missed:,} more without effect)" if missed else ""
+
+
+def counted_faults(result: dict[str, Any]) -> str:
+    """Returns "3 faults", or "3 faults (2 more without effect)"."""
+    return counted(len(effective_faults(result)), "fault") + _without_effect(result)
+
+
 def operations(result: dict[str, Any], *outcomes: str) -> int:
     return int(sum(second[outcome] for second in result["clients"] for outcome in outcomes))
 
@@ -73,8 +92,10 @@ def leader_spans(result: dict[str, Any]) -> list[dict[str, Any]]:
 def _service_facts(service: dict[str, Any]) -> list[Fact]:
     found = [Fact("service copies", f"{len(service['copies']):,}", counted(len(service["exits"]), "unexpected exit"))]
     if service["terms"]:
-        keys = {term["key"] for term in service["terms"]}
-        found.append(Fact("leader changes", f"{len(service['terms']) - len(keys):,}", "of the service"))
+        # A probe can find the same leader again after a gap.
+        terms = sorted(service["terms"], key=lambda term: (term["key"], term["from_s"]))
+        changes = sum(old["key"] == new["key"] and (old["token"], old["copy"]) != (new["token"], new["copy"]) for old, new in itertools.pairwise(terms))
+        found.append(Fact("leader changes", f"{changes:,}", "of the service"))
     if service["writes"]:
         found.append(Fact("service writes", f"{int(sum(sum(one['counts']) for one in service['writes'])):,}"))
     return found
@@ -93,17 +114,19 @@ def headline(result: dict[str, Any]) -> str:
     if invalid := with_verdict["INVALID"]:
         doubts.append(f"{counted(len(invalid), 'check')} had too little data: {_listed(invalid)}")
     if not doubts and result["verdict"] != "PASS":
-        doubts.append("the run does not count as passed" if result["faults"] else "no fault was injected, so the run proves little")
+        doubts.append("the run does not count as passed" if effective_faults(result)
+                      else f"no fault {'had an effect' if result['faults'] else 'was injected'}, so the run proves little")
     if doubts:
         return f"No violation found, but {'; '.join(doubts)}"
-    faults = f"under {counted(len(result['faults']), 'fault')}" if result["faults"] else "without faults"
+    faults = f"under {counted_faults(result)}" if result["faults"] else "without faults"
     return f"No violation found in {counted(len(judged), 'check')}, {faults}"
 
 
 def facts(result: dict[str, Any]) -> list[Fact]:
     """How much was checked, and what it went through. What is not known is left out."""
     judged = [one["verdict"] for _, one in checks(result)]
-    kinds = {fault["kind"] for fault in result["faults"]}
+    faults = effective_faults(result)
+    kinds = {fault["kind"] for fault in faults}
     found = [Fact("checks passed", f"{judged.count('PASS')} of {len(judged)}")] if judged else []
     if result["service"] is not None:
         found += _service_facts(result["service"])
@@ -112,7 +135,7 @@ def facts(result: dict[str, Any]) -> list[Fact]:
                           f"{operations(result, 'fail'):,} failed, {operations(result, 'info'):,} unknown"))
     if (silent := silent_seconds(result)) is not None:
         found.append(Fact("without service", f"{silent:,} s"))
-    found.append(Fact("faults", str(len(result["faults"])), f"of {counted(len(kinds), 'kind')}" if kinds else ""))
+    found.append(Fact("faults", str(len(faults)), (f"of {counted(len(kinds), 'kind')}" if kinds else "") + _without_effect(result)))
     slowest = slowest_recovery(result)
     if slowest is not None:
         found.append(Fact("slowest recovery", "never" if slowest == float("inf") else f"{slowest:.3f} s",
@@ -127,9 +150,10 @@ def facts(result: dict[str, Any]) -> list[Fact]:
 def origin(result: dict[str, Any]) -> str:
     """Whose run it was, and when."""
     server = result["server"] or {"kind": "", "version": ""}
-    kind = "a running cluster, version" if server["kind"] == "running" else server["kind"]
+    kind = "a running cluster" if server["kind"] == "running" else server["kind"]
+    version = f"(etcd API {server['version']})" if server["version"] and kind != "etcd" else server["version"]
     return " · ".join(filter(None, (
-        " ".join(filter(None, (kind, server["version"]))),
+        " ".join(filter(None, (kind, version))),
         counted(len(result["members"]), "member") if result["members"] else "",
         f"seed {result['seed']}" if result["seed"] else "",
         f"started {result['began'].replace('T', ' ').replace('Z', ' UTC')}" if result["began"] else "")))

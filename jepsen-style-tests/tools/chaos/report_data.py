@@ -110,7 +110,7 @@ SERVICE = _record(
     output=_list(_record(at_s=_moment, copy=_name, stream=_name, text=_text())),
     exits=_list(_record(at_s=_moment, copy=_name, status=_digits)),
 )
-FAULTS = _list(_record(from_s=_moment, to_s=_number, kind=_name, members=_list(_name), text=_text()))
+FAULTS = _list(_record(from_s=_moment, to_s=_number, kind=_name, members=_list(_name), reached=_optional(_list(_name)), text=_text()))
 JUDGED = {
     "verdict": _name, "anomaly": _name, "explanation": _text(EXPLANATION_MAX), "checked": _count, "unit": _name,
     "operations": _list(_record(process=_name, called_s=_moment, returned_s=_number, outcome=_name, text=_text())),

@@ -4,7 +4,7 @@ import os
 import urllib.parse
 from typing import Any, Sequence
 
-from chaos.headline import Fact, checks, counted, headline, operations, slowest_recovery
+from chaos.headline import Fact, checks, counted, effective_faults, headline, operations, slowest_recovery
 from chaos.report_data import UnreadableResult, read_result
 from chaos.report_page import chip, escaped, facts_list, write_page
 
@@ -32,7 +32,7 @@ def _facts(runs: Sequence[dict[str, Any]]) -> list[Fact]:
         Fact("runs passed", f"{sum(run['verdict'] == 'PASS' for run in runs)} of {len(runs)}"),
         Fact("checks", f"{sum(len(checks(run)) for run in runs):,}"),
         Fact("operations", f"{sum(operations(run, 'ok', 'fail', 'info') for run in runs):,}"),
-        Fact("faults", f"{sum(len(run['faults']) for run in runs):,}"),
+        Fact("faults", f"{sum(len(effective_faults(run)) for run in runs):,}"),
         *([Fact("slowest recovery", _length(max(slowest)))] if slowest else []),
         Fact("total duration", f"{sum(run['seconds'] for run in runs):,.0f} s"),
     ]
@@ -48,7 +48,7 @@ def _row(link: str, run: dict[str, Any], slowest_s: float) -> str:
     bar = f'<svg class="length{" never" if recovery == float("inf") else ""}" width="{BAR_PIXELS}" height="10" aria-hidden="true"><rect width="{width:.1f}" height="10"/></svg>'
     name = f"seed {run['seed']}" if run["seed"] else run["title"] or "report"
     return (f'<tr><td>{chip(run["verdict"])}</td><td><a href="{escaped(link)}">{escaped(name)}</a></td><td>{escaped(headline(run))}</td>'
-            f'<td class="number">{len(run["faults"]):,}</td><td class="number">{operations(run, "ok", "fail", "info"):,}</td>'
+            f'<td class="number">{len(effective_faults(run)):,}</td><td class="number">{operations(run, "ok", "fail", "info"):,}</td>'
             f'<td class="number">{"–" if recovery is None else _length(recovery)}</td><td>{bar if width else ""}</td></tr>')
 
 

@@ -11,7 +11,7 @@ import unittest
 from typing import Any
 
 from chaos.display import summary
-from chaos.headline import facts, headline
+from chaos.headline import facts, headline, origin
 from chaos.recovery import Recoveries
 from chaos.report import write_report
 from chaos.report_data import UnreadableResult, read_result, readable
@@ -132,6 +132,19 @@ class HeadlineTest(unittest.TestCase):
                          "No violation found, but no fault was injected, so the run proves little")
         self.assertEqual(self.headline_of(verdicts=[], properties=[]), "Nothing was checked")
 
+    def test_counts_only_faults_with_an_effect(self) -> None:
+        faults = [{"from_s": 1, "kind": kind, "members": ["a"], "reached": reached}
+                  for kind, reached in (("kill", []), ("kill-program-parent", []), ("cut-program", ["a"]))]
+        self.assertIn("under 2 faults (1 more without effect)", self.headline_of(faults=faults))
+        self.assertIn("no fault had an effect", self.headline_of(verdict="INVALID", faults=faults[1:2]))
+        service = report_sample.service() | {"faults": faults}
+        self.assertIn("1 fault (2 more without effect)", summary(service)[-1])
+        self.assertIn(("1", "of 1 kind (2 more without effect)"), [(fact.value, fact.detail) for fact in facts(read_result(service))])
+
+    def test_the_version_is_that_of_the_api(self) -> None:
+        for kind, expected in (("conclave", "conclave (etcd API 3.6.14)"), ("etcd", "etcd 3.6.14")):
+            self.assertEqual(origin(read_result({"format": 1, "server": {"kind": kind, "version": "3.6.14"}})), expected)
+
     def test_names_violations_before_doubts(self):
         def judged(*verdicts: str) -> list[dict[str, Any]]:
             return [{"workload": f"w{number}", "checker": "c", "verdict": verdict} for number, verdict in enumerate(verdicts)]
@@ -209,6 +222,13 @@ class SummaryTest(unittest.TestCase):
         self.assertRegex(text, r"worker-1 \(stderr\): keepalive failed: \\x1b\[31mlease not found\n.*--- violation ---\n.*worker-1: job 222")
         self.assertNotIn("worker-3", text)
         self.assertEqual(text.count(" done\n"), 8)
+
+    def test_shows_leaders_without_tokens(self) -> None:
+        result = report_sample.service()
+        result["service"]["terms"] = [{"key": "db", "copy": copy, "token": None, "writes": 0, "from_s": at_s, "to_s": at_s + 1}
+                                      for at_s, copy in ((1, "db-1"), (3, "db-1"), (5, "db-2"))]
+        self.assertIn("5.000 s  db-2 led until 6.000 s", "\n".join(summary(result)))
+        self.assertIn(("1", "of the service"), [(fact.value, fact.detail) for fact in facts(read_result(result))])
 
     def test_long_lines_are_cut(self):
         result = report_sample.service()

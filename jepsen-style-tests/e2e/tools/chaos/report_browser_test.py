@@ -110,6 +110,17 @@ class ReportTest(unittest.TestCase):
         self.assertIn("service leader worker-1 and worker-2", self.text(".readout"))
         self.assertIn("lease not found22.100 sCursor", self.text("section.output .log"))
 
+    def test_draws_probed_leaders_and_the_faults_that_reached_a_copy(self) -> None:
+        result = report_sample.service()
+        for term in result["service"]["terms"]:
+            term |= {"token": None, "writes": 0}
+        kinds = ["kill-program-parent", *(f"{kind}-program" for kind in ("partition", "slow-disk", "full-disk", "fail-disk", "power-loss", "clock"))]
+        faults = [{"kind": kind, "from_s": 8 * i, "to_s": 8 * i + 7, "members": ["worker-1"]} for i, kind in enumerate(kinds)]
+        self.open(result | {"faults": [*faults, faults[1] | {"reached": []}]})
+        self.assertEqual(self.texts(".copy .term"), ["leader"] * 3)
+        self.assertEqual(self.texts(".copy .hit"), kinds)
+        self.assertCountEqual(self.texts(".lane.fault .name"), [*kinds, "without effect"])
+
     def test_draws_an_hour_of_thirty_copies(self):
         self.open(report_sample.service(3600, 30))
         self.assert_seen(".copy .term", 180)

@@ -11,6 +11,9 @@ const MARKS_PER_PLOT = 100;
 const VIOLATION_LINES = { before: 10, after: 5 };
 const SECTION_LINES = { before: 150, after: 50 };
 
+/** @param {any[]} faults */
+const effective = (faults) => faults.filter((fault) => fault.had_effect);
+
 /**
  * Adds `replaced_s` to each term: when the next term of its key began. A term that lasts longer is a deposed leader that kept writing.
  * @param {Term[]} terms ordered by their start
@@ -84,7 +87,7 @@ class Service {
     const terms = withSuccession(this.terms);
     const all = this.copies.map((copy) => ({
       copy, terms: terms.filter((term) => term.copy === copy),
-      faults: withText(this.faults.filter((fault) => fault.members.includes(copy)), this.end, (fault) => fault.kind),
+      faults: withText(this.faults.filter((fault) => fault.members.includes(copy) && (fault.reached ?? [copy]).includes(copy)), this.end, (fault) => fault.kind),
       exits: this.exits.filter((exit) => exit.copy === copy),
     }));
     const active = all.filter((one) => one.terms.length || one.faults.length || one.exits.length || this.involved.has(one.copy));
@@ -98,7 +101,7 @@ class Service {
    * @param {{copy: string, terms: (Term & {replaced_s: number})[], faults: Span[], exits: {at_s: number}[]}} events
    */
   copyLane({ copy, terms, faults, exits }) {
-    const led = terms.map((term) => ({ ...term, text: `token ${term.token}` }));
+    const led = terms.map((term) => ({ ...term, text: term.token ? `token ${term.token}` : "leader" }));
     const layers = [
       { className: "term", spans: led.map((term) => ({ ...term, to_s: Math.min(term.to_s, term.replaced_s) })), row: 0 },
       { className: "overlap", row: 0, spans: led.filter((term) => term.replaced_s < term.to_s)
@@ -181,8 +184,8 @@ class Service {
   tables() {
     /** @type {[string, string[], string[][]][]} */
     const tables = [
-      ["Service leaders", ["first write#", "last write#", "copy", "key", "token#", "writes#"], this.terms.map((term) =>
-        [seconds(term.from_s, 3), seconds(term.to_s, 3), term.copy, term.key, term.token, count(term.writes)])],
+      ["Service leaders", ["from#", "to#", "copy", "key or program", "token#", "writes#"], this.terms.map((term) =>
+        [seconds(term.from_s, 3), seconds(term.to_s, 3), term.copy, term.key, ...(term.token ? [term.token, count(term.writes)] : ["–", "–"])])],
       ["Service writes", ["key or prefix", "writes#"], this.totals().map(({ key, total }) => [key, count(total)])],
       ["Unexpected exits", ["time#", "copy", "status#"], this.exits.map((exit) => [seconds(exit.at_s, 3), exit.copy, exit.status])],
     ];

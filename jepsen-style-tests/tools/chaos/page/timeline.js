@@ -78,7 +78,7 @@ class Timeline {
     this.pointed = null;  // where the mouse is
     /** @type {number | null} */
     this.pinned = null;  // where it was clicked, or where keys have moved the cursor
-    this.faults = withText(result.faults, this.end, (fault) => fault.text || fault.kind);
+    this.faults = withText(effective(result.faults), this.end, (fault) => fault.text || fault.kind);
     this.leaders = withText(result.leaders, this.end, (span) => span.member);
     this.service = result.service === null ? null : new Service(result, this.end);
     this.violations = failures(result).filter(timeOf);
@@ -112,10 +112,11 @@ class Timeline {
     this.add("Service: leader (green), stale leader (red), faults (yellow), unexpected exits (✗)", ...this.service?.copyLanes() ?? []);
     this.add("Service: writes per second", ...this.service?.writeLanes() ?? []);
 
-    const kinds = groups(result.faults, (fault) => fault.kind);
+    const kinds = groups(result.faults, (fault) => fault.had_effect ? fault.kind : "without effect");
     const recoveries = result.recoveries.filter((/** @type {any} */ one) => !one.interrupted);
     this.add("Faults", ...[...kinds].map(([kind, faults]) => spanLane(kind, "fault",
-      withText(faults, this.end, (fault) => fault.members.join(" ") || fault.text), `${faults.length}, for ${lengthOf(faults, this.end)}`)),
+      withText(faults, this.end, (fault) => fault.had_effect ? fault.members.join(" ") || fault.text : fault.kind),
+      `${faults.length}, for ${lengthOf(faults, this.end)}`)),
     ...(recoveries.length ? [recoveryLane(recoveries)] : []));
 
     const overloaded = withText(result.overloaded, this.end, () => "overloaded");
