@@ -10,7 +10,7 @@ from typing import Any, NoReturn, Sequence
 
 from cluster import MemberFailed
 
-from chaos import judge_command, output, security, trial_command
+from chaos import judge_command, junit, output, security, trial_command
 from chaos.catalogue import GALLERY, gallery, scenarios, title_of
 from chaos.load import ZOOKEEPER, ClientsFailed, workloads_of
 from chaos.display import Display, plain, summary
@@ -192,17 +192,19 @@ def do(words: Sequence[str]) -> int:
 
 def main(words: Sequence[str] | None = None) -> int:
     """Returns the exit status."""
+    words = sys.argv[1:] if words is None else words
+    status, junit_path = TROUBLE, None
     try:
-        return do(sys.argv[1:] if words is None else words)
+        junit_path = junit.invalidate(words)
+        return do(words)
     except MemberFailed as error:  # its text ends with lines of the server's log
-        print("conclave-chaos: " + "\n  ".join(map(plain, str(error).splitlines())), file=sys.stderr)
-        return TROUBLE
+        reason = "conclave-chaos: " + "\n  ".join(map(plain, str(error).splitlines()))
     except EXPECTED as error:
-        print(f"conclave-chaos: {plain(str(error))}", file=sys.stderr)
-        return TROUBLE
+        reason = f"conclave-chaos: {plain(str(error))}"
     except KeyboardInterrupt:
-        print("conclave-chaos: interrupted", file=sys.stderr)
-        return INTERRUPTED
+        status, reason = INTERRUPTED, "conclave-chaos: interrupted"
     except Exception:  # Python would say 1, which means a violation here
-        traceback.print_exc()
-        return TROUBLE
+        reason = traceback.format_exc().rstrip()
+    print(reason, file=sys.stderr)
+    junit.explain(junit_path, reason)
+    return status

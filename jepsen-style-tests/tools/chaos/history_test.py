@@ -6,6 +6,7 @@ import json
 import pathlib
 import tempfile
 import unittest
+from xml.etree import ElementTree
 
 from chaos import command, history
 from chaos.evidence import Evidence, Keys, Write
@@ -66,6 +67,34 @@ class JudgeTest(unittest.TestCase):
         self.assertRegex(self.said, r"before .*\(carried over from the run\)")
         self.assertIn("worker: counting", self.said)
         self.assertIn("1 came after 1", (self.folder / "new.html").read_text())
+
+    def junit(self, *words: str, properties: object = None) -> list[str]:
+        """Returns the failures and errors in the JUnit file."""
+        with contextlib.suppress(SystemExit):
+            self.judge("--junit", str(self.folder / "junit.xml"), *words, properties=properties)
+        self.xml = ElementTree.parse(self.folder / "junit.xml").getroot()
+        found = [f"{one.tag} {one.get('type')}" for one in self.xml.iterfind("testsuite/testcase/*")]
+        self.assertEqual(int(self.xml.get("failures")) + int(self.xml.get("errors")), len(found))
+        return found
+
+    def test_junit_has_each_verdict_and_escapes_control_characters(self) -> None:
+        self.save((evidence("1", "2"), [COUNTS]))
+        self.assertEqual((self.junit(), self.xml.get("tests")), ([], "4"))
+        self.assertEqual(self.junit(properties=[{"recovers": {"key": "count", "within": "1s"}}]), ["failure FAIL"] * 2)
+        self.assertEqual(self.junit(properties=[{"recovers": {"key": "<\0\x1b\uffff]]>"}}]), ["error UNKNOWN"] * 2)
+        self.assertIn(r"<\x00\x1b\uffff]]>", self.xml.find(".//testcase[error]").get("name"))
+
+    def test_junit_has_an_error_for_an_invalid_run_whose_checks_pass(self) -> None:
+        self.save((evidence("1", "2"), [COUNTS]), is_conclusive=False)
+        self.assertEqual(self.junit(), ["error INVALID"])
+
+    def test_junit_does_not_pass_unless_all_runs_are_complete(self) -> None:
+        self.save((evidence("1", "2"), [COUNTS]), infix="-1")
+        for wrong in ("--no-such-option", "--scenario=missing.yaml"):
+            self.assertEqual((self.junit(), self.junit(wrong)), ([], ["error UNFINISHED"]))
+        (self.saved / "run-2").mkdir()
+        self.assertEqual((self.junit(), self.xml.get("tests")), (["error UNFINISHED"], "5"))
+        self.assertIn("cannot judge", self.xml.find(".//error").get("message"))
 
     def test_takes_edited_properties(self):
         self.save((evidence("1", "2"), [COUNTS]))
