@@ -73,6 +73,7 @@ class Cluster:
         self._steady = steady
         self._with_zookeeper = zookeeper
         self._zookeeper_ports: list[int] = []  # those that clients use
+        self.zookeeper_listeners: list[int] = []  # the members' own ports
         self._zookeeper_tls: ssl.SSLContext | None = None
         self.faults = Faults(self.members, binary, links)
 
@@ -137,11 +138,15 @@ class Cluster:
         for member in self.members:
             member.cluster_flags = flags
 
-    def _add_zookeeper_listeners(self) -> None:
-        ports = reserve_ports(2 * self.size if self._with_links else self.size)
+    def reserve(self, count: int) -> list[int]:
+        """Returns free ports that stay reserved until the cluster is closed. Raises OSError."""
+        ports = reserve_ports(count)
         self._ports += ports
-        listeners = [port.number for port in ports[:self.size]]
-        self._zookeeper_ports = [port.number for port in ports[-self.size:]]
+        return [port.number for port in ports]
+
+    def _add_zookeeper_listeners(self) -> None:
+        self.zookeeper_listeners = listeners = self.reserve(self.size)
+        self._zookeeper_ports = self.reserve(self.size) if self._with_links else listeners
         scheme = "http" if self._zookeeper_tls is None else "https"
         for member, listener, port in zip(self.members, listeners, self._zookeeper_ports, strict=True):
             member.cluster_flags = [*member.cluster_flags, f"--listen-zookeeper-urls={scheme}://{HOST}:{listener}"]
@@ -151,9 +156,7 @@ class Cluster:
     def _add_faults(self) -> None:
         self.faults = Faults(self.members, self.binary, self._with_links)
         if self._with_links:
-            ports = reserve_ports(2 * self.size)
-            self._ports += ports
-            numbers = [port.number for port in ports]
+            numbers = self.reserve(2 * self.size)
             if self._client_port != 0:
                 numbers[::2] = range(self._client_port, self._client_port + self.size)
             self.faults.equip(self.directory, numbers)

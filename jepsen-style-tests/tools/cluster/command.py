@@ -17,6 +17,7 @@ from cluster.control import ALL_OTHERS, COMMANDS, ONE_WAY, OTHERS, Command
 from cluster.control_socket import END, Server, ask, running_clusters
 from cluster.guard import VARIABLE
 from cluster.member import MemberFailed
+from cluster.named_clients import addresses
 from cluster.production import ProductionCluster
 from cluster.programs import find_beside
 from cluster.stale_variables import remove_stale_variables
@@ -34,6 +35,7 @@ EPILOG = """examples:
   conclave-cluster run --production -- ctest         run the tests with mutual TLS, authentication and a replica
   eval "$(conclave-cluster start)"                   start a cluster that runs until `conclave-cluster stop`
   conclave-cluster cut leader; conclave-cluster heal
+  (eval "$(conclave-cluster client a)"; ./worker)    run a client that `conclave-cluster cut-off a` can cut off
 Member commands find the cluster automatically inside `run`, or if only one cluster is running.
 A member is m0, m1, ..., leader, follower or, with --production, replica."""
 
@@ -103,10 +105,7 @@ def _pass_on_signals(child: subprocess.Popen[bytes]) -> None:
 
 
 def _first_line(cluster: Cluster) -> str:
-    zookeeper = {"zookeeper": cluster.zookeeper_connect_string} if cluster.zookeeper_connect_string else {}
-    environment = {name: value for name, value in cluster.environment.items() if name != VARIABLE}
-    return json.dumps({"endpoints": environment["CONCLAVE_ENDPOINTS"].split(","), "members": [member.name for member in cluster.members],
-                       "directory": cluster.directory, "environment": environment} | zookeeper)
+    return json.dumps(addresses(cluster.environment) | {"members": [member.name for member in cluster.members], "directory": cluster.directory})
 
 
 def _serve(options: argparse.Namespace) -> int:
@@ -159,7 +158,16 @@ def _start(options: argparse.Namespace) -> int:
         holder.returncode = 0  # it goes on without this process
     if stale := remove_stale_variables(identities=options.production):
         print("unset", *stale)
-    for name, value in json.loads(line)["environment"].items():
+    return _export(json.loads(line)["environment"])
+
+
+def _client(options: argparse.Namespace) -> int:
+    return _export(_ask(_directory(options), {"do": "client", "client": options.name})["environment"])
+
+
+def _export(environment: object) -> int:
+    assert isinstance(environment, dict)
+    for name, value in environment.items():
         print(f"export {name}={shlex.quote(value)}")
     return 0
 
@@ -281,6 +289,9 @@ def _parser() -> argparse.ArgumentParser:
     run.add_argument("command", nargs=argparse.REMAINDER, metavar="-- COMMAND", help="gets CONCLAVE_ENDPOINTS and ETCDCTL_ENDPOINTS")
     for one in (start, stop):
         one.add_argument("member", nargs="?", metavar="MEMBER")
+    client = commands.add_parser("client", help="gives a client its own endpoints, and prints them as shell variables")
+    client.add_argument("name", metavar="NAME")
+    client.set_defaults(act=_client)
     for do, command in COMMANDS.items():
         if do not in ("start", "stop"):
             _add_fault(commands, do, command)

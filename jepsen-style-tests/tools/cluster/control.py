@@ -14,6 +14,7 @@ from collections.abc import Callable
 from cluster.cluster import Cluster
 from cluster.faults import FaultRefused, Faults
 from cluster.member import Member, MemberFailed
+from cluster.named_clients import NamedClients
 from cluster.quantities import parse_bytes, parse_ms, parse_permille, parse_seconds
 from cluster.waiting import HANG_LIMIT_S, wait_until
 
@@ -24,7 +25,7 @@ class BadRequest(Exception):
 
 @dataclasses.dataclass(frozen=True)
 class Field:
-    """A field of a request, or an argument in the shell, where `parse` reads it. A str is a member's name."""
+    """A field of a request, or an argument in the shell, where `parse` reads it. A str names a member or a client."""
 
     name: str
     kind: type
@@ -56,6 +57,8 @@ MEMBER = Field("member", str, "MEMBER")
 MEMBER_OR_ALL = Field("member", str, "MEMBER|all")
 ALL_OTHERS = Field("to", str, "MEMBER")
 ONE_WAY = Field("one_way", bool, "--one-way", bool, False)
+CLIENT = Field("client", str, "CLIENT")
+NEW_CLIENT = Field("client", str, "NAME")
 MS = Field("ms", int, "TIME", parse_ms)
 
 
@@ -84,6 +87,9 @@ COMMANDS = {
     "delay_clients": _about_member("adds latency to a member's client requests and responses", Faults.delay_clients, MS),
     "reset": _about_member("resets a member's peer and client connections, once", Faults.reset),
     "lose_answers": _about_member("lets a member execute requests, but drops the responses and then resets the connections", Faults.lose_answers),
+    "cut_off": Command("drops all traffic of one client (see `client`); its connections stay open", Faults.cut_program, (CLIENT,)),
+    "disconnect": Command("resets the connections of one client, and each new one", Faults.disconnect_program, (CLIENT,)),
+    "lose_client_answers": Command("lets members execute one client's requests, but drops the responses", Faults.lose_program_answers, (CLIENT,)),
     "slow_disk": _about_member("adds latency to each disk sync of a member", Faults.slow_disk, MS),
     "full_disk": _about_member("makes a member's disk full", Faults.full_disk),
     "fail_disk": _about_member("makes each disk write and sync of a member fail", Faults.fail_disk),
@@ -103,6 +109,7 @@ class Control:
 
     def __init__(self, cluster: Cluster):
         self._cluster = cluster
+        self._clients = NamedClients(cluster)
 
     def answer(self, line: str) -> dict[str, object]:
         """Returns when it is done, or refused; never raises for what the line says."""
@@ -119,13 +126,15 @@ class Control:
     def _run(self, request: dict[str, object]) -> dict[str, object]:
         name = request.pop("do", None)
         command = COMMANDS.get(name) if isinstance(name, str) else None
-        fields = command.fields if command is not None else ()
-        if command is None and name not in OTHERS:
-            raise BadRequest(f"cannot do {json.dumps(name)}: expected one of {', '.join([*COMMANDS, *OTHERS])}")
+        fields = command.fields if command is not None else (NEW_CLIENT,) if name == "client" else ()
+        if command is None and name not in (*OTHERS, "client"):
+            raise BadRequest(f"cannot do {json.dumps(name)}: expected one of {', '.join([*COMMANDS, *OTHERS, 'client'])}")
         if unknown := request.keys() - {field.name for field in fields}:
             raise BadRequest(f"{name} has no field {', '.join(sorted(unknown))}")
         if command is not None:
             self._run_with_fields(command, request)
+        elif name == "client":
+            return self._clients.add(str(self._value(NEW_CLIENT, request)))
         elif name == "heal":
             self._cluster.faults.heal()
         elif name == "wait":
@@ -155,9 +164,11 @@ class Control:
         # A bool is an int to Python, and to nobody else.
         if type(value) is not field.kind or (isinstance(value, int) and value < 0):
             raise BadRequest(f"{field.name} cannot be {json.dumps(value)}")
+        if field is CLIENT:
+            return self._clients.find(str(value))
         if field is MEMBER_OR_ALL:
             return self._cluster.members if value == "all" else [self._member(str(value))]
-        return self._member(str(value)) if field.kind is str else value
+        return self._member(str(value)) if field.kind is str and field is not NEW_CLIENT else value
 
     def _member(self, name: str) -> Member:
         by_name = {member.name: member for member in self._cluster.members}
