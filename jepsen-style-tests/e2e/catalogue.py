@@ -188,6 +188,7 @@ add("zookeeper_leader_kills", "e2e load", f"{ZOOKEEPER}.leader_kills", SERVER, a
 add("cluster_faults", "e2e", "e2e.tools.cluster.faults_test", "conclave conclave-cluster conclave-links libconclave_faults.so")
 add("cluster_production", "e2e", "e2e.tools.cluster.production_test", f"{CTL} conclave-cluster conclave-links libconclave_faults.so",
     "etcd etcdctl curl")
+add("cluster_pytest", "e2e", "e2e.tools.cluster.pytest_fixtures", f"{CHAOS} conclavectl conclave-cluster")
 add("chaos_link_faults", "e2e", "e2e.tools.chaos.link_faults_test", "conclave conclave-links", "protoc openssl")
 add("chaos_security", "e2e load", "e2e.tools.chaos.security_test", f"{CHAOS} conclavectl", "openssl")
 add("replicas", "e2e load", "e2e.faults.replicas", f"{CTL} conclave-links libconclave_faults.so", "protoc", cost=30)
@@ -259,6 +260,7 @@ for way, tools in {"prefix": "pkg-config", "subproject": "git", "debian": "pkg-c
     add(f"packaging_{way}", "e2e slow full load packaging", "packaging/run", CTL, f"cmake ninja {tools}", arguments=way)
 add("packaging_tarball", "e2e slow full packaging", "e2e.compat.tarball.bare_debian", f"{CTL} conclave-snapshot conclave-backup",
     "cmake git patchelf mmdebstrap /usr/sbin/dnsmasq ip openssl")
+add_variant("cluster_pytest_pip", "e2e full", "cluster_pytest", arguments="--pip")
 add("packaging_wheel", "e2e slow full packaging", "e2e.compat.tarball.platform_wheel", CTL, "git patchelf mmdebstrap ip")
 add("packaging_raft", "e2e full packaging", "packaging/run", tools="cmake ninja pkg-config", arguments="raft")
 add_variant("raft_counter_long", "e2e full", "raft_counter", arguments="--rounds 20 --seed 2")
@@ -338,7 +340,7 @@ WITH_IO_THREADS = """
     forming_load forming_first_start forming_resize config_guides election_guide backup_files backup_continuous backup_save auth metrics
     gateway serving ranges differential_random_users zookeeper_copies zookeeper_access zookeeper_store zookeeper_tools cluster_faults replicas
     chaos chaos_service chaos_saved_run crash_read_back released_managed backup_revisions zookeeper_leader_kills zookeeper_listener
-    ctl_failover ctl_namespace ctl_reconnect ctl_undelete config_mistakes config_render_sources containment
+    ctl_failover ctl_namespace ctl_reconnect ctl_undelete config_mistakes config_render_sources containment cluster_pytest
 
     lead_python lead_protocol lead_bindings lead_protocol_full lead_guide_full released_bindings released_bindings_old
     lead_rule lead_records lead_supervision lead_rule_full lead_records_full lead_servers

@@ -75,6 +75,10 @@ def platform_wheel(inputs: Inputs, output: pathlib.Path) -> None:
     wheels.build_platform_wheel(inputs.build, inputs.checkout, output)
 
 
+def pytest_wheel(inputs: Inputs, output: pathlib.Path) -> None:
+    wheels.build_pure_wheel(inputs.checkout, output, "pytest_conclave", "jepsen-style-tests/tools/pytest-conclave")
+
+
 def data(inputs: Inputs, output: pathlib.Path) -> None:
     """Records the data for the compatibility tests, and checks that this release opens it."""
     test = (sys.executable, "jepsen-style-tests/e2e", f"--bin={inputs.build}/bin")
@@ -103,5 +107,6 @@ ARTEFACTS = {
     "chart": Artefact("the Helm chart; needs helm on PATH, or micromamba to install it", "helm", chart),
     "wheel": Artefact("the Python package; downloads its build backend from PyPI", "", wheel),
     "platform-wheel": Artefact("the same package with conclavectl and its libraries", "cmake dpkg patchelf", platform_wheel),
+    "pytest-wheel": Artefact("the pytest fixtures; downloads their build backend from PyPI", "", pytest_wheel),
     "data": Artefact("data directories and a backup, for the compatibility tests of later releases", "cmake protoc", data),
 }

@@ -15,12 +15,12 @@ HELPER = "conclave/_helper"  # the package looks for bin/conclavectl here
 LAUNCHER = pathlib.Path(__file__).with_name("_conclavectl.py")
 
 
-def build_pure_wheel(checkout: Checkout, output: pathlib.Path) -> pathlib.Path:
+def build_pure_wheel(checkout: Checkout, output: pathlib.Path, name: str = "conclave_lead", source: str = "client/python") -> pathlib.Path:
     """Writes the pure wheel into the folder `output`, and returns it. Raises ReleaseError."""
-    run(sys.executable, "-m", "pip", "wheel", "--no-deps", "--wheel-dir", output, "./client/python", SOURCE_DATE_EPOCH=str(checkout.time))
-    wheel = output / f"conclave_lead-{checkout.version}-py3-none-any.whl"
+    run(sys.executable, "-m", "pip", "wheel", "--no-deps", "--wheel-dir", output, f"./{source}", SOURCE_DATE_EPOCH=str(checkout.time))
+    wheel = output / f"{name}-{checkout.version}-py3-none-any.whl"
     if not wheel.exists():
-        raise ReleaseError(f"the Python package's version differs from the chart's; set it to {checkout.version} in client/python/pyproject.toml")
+        raise ReleaseError(f"the Python package's version differs from the chart's; set it to {checkout.version} in {source}/pyproject.toml")
     return wheel
 
 

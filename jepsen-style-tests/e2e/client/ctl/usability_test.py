@@ -187,7 +187,8 @@ class StatusTest(UsabilityTest):
         chart = yaml.safe_load((REPOSITORY / "packaging/helm/Chart.yaml").read_text())
         version, commit = chart["version"], self.output("--version").split("\nGit SHA: ")[1].strip()
         self.assertEqual(chart["appVersion"], version)
-        self.assertIn(f'\nversion = "{version}"\n', (REPOSITORY / "client/python/pyproject.toml").read_text())
+        for package in ("client/python", "jepsen-style-tests/tools/pytest-conclave"):
+            self.assertIn(f'\nversion = "{version}"\n', (REPOSITORY / package / "pyproject.toml").read_text())
         self.assertIn(f"conclavectl version: {version}\n", self.output("--version"))
         self.assertEqual(subprocess.check_output([SERVER, "--version"], text=True),
                          f"etcd Version: 3.6.14\nconclave Version: {version}\nGit SHA: {commit}\n")
