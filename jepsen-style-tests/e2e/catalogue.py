@@ -83,7 +83,7 @@ add("election_checker_test", "unit", "e2e.faults.election.checker_test")
 add("lifetime_checker_test", "unit", "e2e.faults.lifetime.checker_test")
 add("bench_judge_test", "unit", "benchmarks.judge_test")
 add("bench_suite_test", "unit", "benchmarks.suite_test", tools="protoc")
-for topic in ("schedule", "nemesis", "judging", "properties", "aim", "reach", "run", "trial", "report", "overload", "history"):
+for topic in ("schedule", "nemesis", "judging", "properties", "aim", "reach", "run", "trial", "report", "overload", "history", "whole_run"):
     add(f"chaos_{topic}_test", "unit", f"chaos.{topic}_test")
 add("chaos_minority_test", "unit", "chaos.minority.verdict_test")
 add("schema_compared", "unit", "e2e.client.schema.compare_test", "conclave-schema-judge")
@@ -195,6 +195,7 @@ add("replicas", "e2e load", "e2e.faults.replicas", f"{CTL} conclave-links libcon
 add("bench_smoke", "e2e load", "benchmarks.smoke", BENCH, old_kernel=True)
 add("chaos", "e2e load", "e2e.tools.chaos.whole_test", f"{CHAOS} examples/worker")
 add("chaos_service", "e2e", "e2e.tools.chaos.service_test", CHAOS)
+add("chaos_machine", "e2e", "e2e.tools.chaos.machine_test", f"{CHAOS} examples/counter")
 add("chaos_server_flags", "e2e", "e2e.tools.chaos.server_flags_test", CHAOS)
 add("chaos_power_loss", "e2e load", "e2e.tools.chaos.power_loss_test", CHAOS, "etcd")
 add("chaos_saved_run", "e2e", "e2e.tools.chaos.saved_run_test", f"{CHAOS} conclavectl")
@@ -339,7 +340,7 @@ WITH_IO_THREADS = """
     ctl_run ctl_wait ctl_token ctl_mirror ctl_usability ctl_usage ctl_doctor ctl_doctor_backup certs_dir reset_root tls tls_ports restore
     forming_load forming_first_start forming_resize config_guides election_guide backup_files backup_continuous backup_save auth metrics
     gateway serving ranges differential_random_users zookeeper_copies zookeeper_access zookeeper_store zookeeper_tools cluster_faults replicas
-    chaos chaos_service chaos_saved_run crash_read_back released_managed backup_revisions zookeeper_leader_kills zookeeper_listener
+    chaos chaos_service chaos_machine chaos_saved_run crash_read_back released_managed backup_revisions zookeeper_leader_kills zookeeper_listener
     ctl_failover ctl_namespace ctl_reconnect ctl_undelete config_mistakes config_render_sources containment cluster_pytest
 
     lead_python lead_protocol lead_bindings lead_protocol_full lead_guide_full released_bindings released_bindings_old

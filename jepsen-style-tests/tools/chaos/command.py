@@ -63,7 +63,7 @@ def parser() -> argparse.ArgumentParser:
         command.add_argument("--production", action="store_true", default=None,
                              help="use the cluster of `conclave-cluster --production`, which adds a replica; implies --tls and --auth")
         command.add_argument("--time", help="duration of the run: 90s, 2m, 1h (default: 1m, longer with your programs)")
-        command.add_argument("--faults", help="kinds of faults, separated by commas (default: all that the server supports; none: no faults)")
+        command.add_argument("--faults", help="kinds of faults, separated by commas (`default`: all that apply but kill-program-parent; `none`: no faults)")
         command.add_argument("--fa", dest="faults", help=argparse.SUPPRESS)  # an abbreviation that --fail-fast would make ambiguous
         command.add_argument("--seed", type=int, help="seed for the fault schedule and the workloads (default: random)")
         command.add_argument("--scenario", metavar="NAME|FILE", help="one of `conclave-chaos list`, or yours; those in Python have "
@@ -161,7 +161,7 @@ def print_schedule(arguments: argparse.Namespace) -> int:
 def print_lists(_: argparse.Namespace) -> int:
     print("faults:")
     for kind in KINDS.values():
-        print(f"  {kind.name:15} {kind.does}")
+        print(f"  {kind.name:20} {kind.does}")
     print("workloads:")
     for workload in (*workloads_of(find_clients()), ZOOKEEPER):
         print(f"  {workload}")

@@ -17,7 +17,7 @@ STATUS = {"PASS": PASSED, "FAIL": VIOLATED}
 def add_file_options(parser: Any) -> None:
     parser.add_argument("--report", metavar="FILE", help="write an HTML report")
     parser.add_argument("--result", metavar="FILE", help="write the result as JSON")
-    parser.add_argument("--junit", metavar="FILE", help="write the verdicts of all runs as JUnit XML")
+    parser.add_argument("--junit", dest="junit_path", metavar="FILE", help="write the verdicts of all runs as JUnit XML")
 
 
 def add_options(parser: Any) -> None:
@@ -46,13 +46,13 @@ def run_each(arguments: argparse.Namespace, infixes: Sequence[str], once: Callab
     """Gets the result for each infix from `once`, and lists them in the report unless the infix is "". With `fail_fast`, a violation
     is the last result. Returns the exit status."""
     results = []
-    junit.write(arguments.junit, [])
+    junit.write(arguments.junit_path, [])
     for infix in infixes:
         results.append((with_infix(arguments.report or "", infix), once(infix)))
         if arguments.report and infix:
             write_index(results, arguments.report)
         stops = fail_fast and results[-1][1]["verdict"] == "FAIL"
-        junit.write(arguments.junit, [result for _, result in results], len(results if stops else infixes), with_seeds=bool(infix))
+        junit.write(arguments.junit_path, [result for _, result in results], len(results if stops else infixes), with_seeds=bool(infix))
         if stops:
             break
     return STATUS.get(worst([result["verdict"] for _, result in results]), UNDECIDED)

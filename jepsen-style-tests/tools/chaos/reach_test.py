@@ -102,5 +102,5 @@ class OptionsTest(unittest.TestCase):
 
     def test_fail_fast_skips_the_runs_after_a_violation(self):
         verdicts = ["PASS", "UNKNOWN", "FAIL", "PASS"]
-        status = output.run_each(argparse.Namespace(report=None, junit=None), ["-1", "-2", "-3", "-4"], lambda _: {"verdict": verdicts.pop(0)}, fail_fast=True)
+        status = output.run_each(argparse.Namespace(report=None, junit_path=None), ["-1", "-2", "-3", "-4"], lambda _: {"verdict": verdicts.pop(0)}, fail_fast=True)
         self.assertEqual((status, verdicts), (output.VIOLATED, ["PASS"]))

@@ -60,7 +60,8 @@ def add_options(parser: argparse.ArgumentParser, own: AddOptions | None, server:
     parser.add_argument("--keep", action="store_true", help="keep the members' directory")
     output.add_options(parser)
     if own is not None:
-        own(parser.add_argument_group("options of this scenario"))
+        parser.set_defaults(junit_path=None)  # a scenario that is older than --junit may have an option of that name
+        own(parser.add_argument_group("options of this scenario", conflict_handler="resolve"))
 
 
 def run_once(trial: Trial, scenario: Callable[[Trial], None]) -> dict[str, Any]:

@@ -177,6 +177,12 @@ class TrialTest(unittest.TestCase):
         self.assertEqual([(one["name"], one["verdict"]) for one in result["properties"][:2]],
                          [("all copies agree: voice", "PASS"), ("programs end only by faults", "PASS")])
 
+    def test_a_scenario_keeps_its_own_junit_option(self) -> None:
+        parser = argparse.ArgumentParser()
+        trial_command.add_options(parser, lambda own: own.add_argument("--junit"), "conclave")
+        options = parser.parse_args(["--junit=own.xml"])
+        self.assertEqual((options.junit, options.junit_path), ("own.xml", None))
+
     def test_members_that_differ_are_named(self) -> None:
         self.assertEqual(compared(self.clients, {"m0": "one", "m1": "two"})["verdict"], "PASS")
         found = compared(self.clients, {"m0": "one", "m1": "other"})
