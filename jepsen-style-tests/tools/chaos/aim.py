@@ -2,6 +2,7 @@
 
 import contextlib
 import itertools
+import re
 import threading
 import time
 from typing import Callable, Sequence
@@ -9,7 +10,7 @@ from typing import Callable, Sequence
 from chaos.evidence import Write
 from chaos.probes import ProbedLeadership
 from chaos.programs import Program
-from chaos.safety import OneLeader, named_in, numbered
+from chaos.safety import OneLeader, numbered
 from chaos.store import NoAnswer, ask_any, decoded, prefix_range
 from chaos.target import Refused
 from chaos.witness import Witness
@@ -33,6 +34,12 @@ def longest_lease_s(addresses: Sequence[str]) -> float | None:
         for lease in leases[::len(leases) // LEASES_READ_MAX + 1]:
             ttls.append(int(ask_any(addresses, "lease/timetolive", 0, ID=lease["ID"]).get("grantedTTL", 0)))
     return max((ttl for ttl in ttls if 0 < ttl <= LEASE_MAX_S), default=None)
+
+
+def named_in(text: str, names: Sequence[str]) -> str | None:
+    """Returns the name that occurs in the text, if exactly one does."""
+    found = [name for name in names if re.search(rf"(?<![^\W_]){re.escape(name)}(?![^\W_]|-\d)", text)]
+    return found[0] if len(found) == 1 else None
 
 
 class Leadership:

@@ -36,6 +36,11 @@ class LeaderProbe:
     minority: bool = False
     name = "exactly one copy leads"
 
+    @property
+    def proof_s(self) -> float:
+        """How long two copies must lead until the answers are sure to show a violation."""
+        return self.overlap + 3 * self.every
+
     def terms(self, evidence: Evidence) -> list[Term]:
         """Returns the terms of all copies, in the order of their start."""
         terms = []

@@ -12,7 +12,7 @@ import time
 from typing import Callable, Mapping
 
 from cluster.faults import ENDS_WITHIN_S
-from cluster.power_loss import roll_back
+from cluster.power_loss import roll_back, untracked_files
 from cluster.preload import LIBRARY, Preload
 from cluster.programs import find_beside, find_own
 
@@ -62,7 +62,8 @@ class Machine(Program):
         self.is_paused = False
         self._data_dir = places.data_dir(name)
         self._may_exit = False
-        self._roll_backs = 0
+        self.untracked: list[str] = []  # the files that the last power loss could not roll back
+        self._roll_backs = self._rolled_back_ns = 0
         library = find_own(LIBRARY) or find_beside(sys.argv[0], LIBRARY) if spec.preload else None
         self.preload = Preload(library, f"{self._data_dir}.faults", self._data_dir)
         self._channel, theirs = socket.socketpair(type=socket.SOCK_SEQPACKET)
@@ -100,8 +101,10 @@ class Machine(Program):
         """Kills the copy and discards the data that it has not synced. Raises OSError if that data could not be tracked."""
         self.kill()
         self.preload.check_journal()
-        self._roll_backs += os.path.isdir(self.preload.journal) and bool(os.listdir(self.preload.journal))
+        self.untracked = untracked_files(self._data_dir, self.preload.journal, self._rolled_back_ns)
+        self._roll_backs += not self.untracked and os.path.isdir(self.preload.journal) and bool(os.listdir(self.preload.journal))
         roll_back(self._data_dir, self.preload.journal)
+        self._rolled_back_ns = time.time_ns()
 
     def break_disk(self, is_full: bool = False, fails: bool = False) -> None:
         """Makes writes fail until `repair_disk`. An exit in that time counts as part of the fault."""

@@ -11,7 +11,7 @@ from cluster.ports import ReservedPort, reserve_ports
 from chaos.scenario import ZOOKEEPER_VARIABLE, ProgramSpec, ScenarioError
 
 # A shell's ${name} is no placeholder.
-PLACE = re.compile(r"(?<!\$)\{(?:(endpoints|zookeeper|name|number|data-dir)|(port|address|addresses):([A-Za-z][\w-]*)(?::([^{}:\s]+))?)\}")
+PLACE = re.compile(r"(?<!\$)\{(?:(endpoints|zookeeper|name|number)|(?:data-dir|(port|address|addresses):([A-Za-z][\w-]*))(?::([^{}:\s]+))?)\}")
 
 
 class Places:
@@ -33,11 +33,15 @@ class Places:
         return self._data_dirs[copy]
 
     def filled(self, text: str, copy: str | None = None) -> str:
-        """Returns the text for this copy. Without a copy, only ports and addresses are filled in. Raises ScenarioError."""
+        """Returns the text for this copy. Without a copy, only the placeholders that name one are filled in. Raises ScenarioError."""
         def value(match: re.Match[str]) -> str:
             word, kind, port, owner = match.groups()
             if word:
                 return self._word(word, copy) if copy else match[0]
+            if not kind:
+                if (name := owner or copy or "") not in self._specs:
+                    raise ScenarioError(f"cannot fill in {match[0]}: write {{data-dir:COPY}} with one of {', '.join(self._specs)}")
+                return self.data_dir(name)
             listeners = [name for name, spec in self._specs.items() if spec.mentions(re.escape(f"{{port:{port}}}"))]
             owners = [name for name in listeners if (kind == "addresses" and not owner) or name == (owner or copy)]
             if not owners:
@@ -53,7 +57,7 @@ class Places:
         if word == "zookeeper" and not zookeeper:
             raise ScenarioError(f"program {spec.name}: cannot fill in {{zookeeper}}: the cluster has no {ZOOKEEPER_VARIABLE}")
         return {"endpoints": self._environment["CONCLAVE_ENDPOINTS"], "zookeeper": zookeeper, "name": copy,
-                "number": str(spec.names().index(copy) + 1), "data-dir": self.data_dir(copy)}[word]
+                "number": str(spec.names().index(copy) + 1)}[word]
 
     def _reserved(self, copy: str, name: str) -> list[ReservedPort]:
         if (copy, name) not in self._ports:

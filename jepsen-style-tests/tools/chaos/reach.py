@@ -86,6 +86,8 @@ class Reach:
         self._ended.append(watched)
         record["reached"] = [name for name in record["members"] if name in watched.reached]
         missed = [name for name in record["members"] if name not in watched.reached]
+        if record["kind"] == "power-loss-program":
+            return [f"the file {files[0]} of {copy}" if (files := self._copies[copy].untracked) else copy for copy in missed]
         return ["the service"] if missed and of_members else missed
 
     def _has_used(self, members: Sequence[str], since: float) -> bool:

@@ -11,7 +11,6 @@ from chaos.evidence import Evidence, Interval, Keys, Line, Outcome, Write, short
 SILENCING = ("pause-program", "cut-program", "disconnect-program")  # a leader can survive the loss of its lease in these
 DEPOSING = (*SILENCING, "partition-program")
 LOSING = "lose-program-answers"
-MANY_WRITES = 10
 
 
 def number_in(pattern: str, value: str | None) -> int | None:
@@ -23,12 +22,6 @@ def number_in(pattern: str, value: str | None) -> int | None:
 def numbered(pattern: str, writes: Sequence[Write]) -> list[tuple[Write, int]]:
     """Returns the writes that have a number, with that number."""
     return [(write, number) for write in writes if (number := number_in(pattern, write.value)) is not None]
-
-
-def named_in(text: str, names: Sequence[str]) -> str | None:
-    """Returns the name that occurs in the text, if exactly one does."""
-    found = [name for name in names if name in text and re.search(rf"(?<![^\W_]){re.escape(name)}(?![^\W_]|-\d)", text)]
-    return found[0] if len(found) == 1 else None
 
 
 def _unreadable(pattern: str, writes: Sequence[Write], evidence: Evidence) -> str:
@@ -73,6 +66,7 @@ class OneLeader:
     token: str = r"(\d+)"
     within: float = 0.0
     lease: float = 0.0  # how long a leadership outlives its process, if the leases in the store do not show that
+    writer: str = "()"  # a pattern; the default finds the same empty name in all values
     name = "one leader at a time"
 
     def judge(self, evidence: Evidence) -> Outcome:
@@ -89,7 +83,7 @@ class OneLeader:
             if new > old:
                 hand_overs += 1
                 deposed += old in leaders and _came_back(leaders[old], write.at_s, tokens[-1][0].at_s, evidence)
-        if shared := self._shared_token(tokens, evidence):
+        if shared := self._shared_token(tokens):
             return shared
         missing = _unreadable(self.token, writes, evidence)
         if not missing and not deposed:
@@ -101,19 +95,14 @@ class OneLeader:
         return Outcome("UNKNOWN" if missing else "PASS", missing or f"{hand_overs} hand-overs, {deposed} from a leader that came back",
                        len(tokens), "writes")
 
-    def _shared_token(self, tokens: Sequence[tuple[Write, int]], evidence: Evidence) -> Outcome | None:
-        """Finds two copies that take turns with the same token. A name in a value is taken for the writer's only if another term has one
-        name in many writes, because a leader may also name the copies that it assigns work to."""
-        names = list(evidence.lines)
-        shared, names_writer = None, False
-        for token, term in itertools.groupby(tokens, lambda one: one[1]):
-            named = [(name, write) for write, _ in term if (name := named_in(write.value or "", names))]
-            turns = [next(turn) for _, turn in itertools.groupby(named, lambda one: one[0])]
-            names_writer |= len(turns) == 1 and len(named) >= MANY_WRITES
-            if shared is None and len(turns) > len(dict(turns)):
-                shared = Outcome("FAIL", f"{' and '.join(dict(turns))} took turns writing with the same token {token}", len(tokens), "writes",
-                                 turns[2][1].at_s, list(dict(turns)), [_shown(self.key, write) for _, write in turns[:3]])
-        return shared if names_writer else None
+    def _shared_token(self, tokens: Sequence[tuple[Write, int]]) -> Outcome | None:
+        signed = [(write, token, match[1]) for write, token in tokens if (match := re.search(self.writer, write.value or ""))]
+        for (last, old, first), (write, new, second) in itertools.pairwise(signed):
+            if old == new and first != second:
+                return Outcome("FAIL", shortened(f"{first} and {second} wrote with the same token {new}"), len(tokens), "writes", write.at_s,
+                               events=[_shown(self.key, last), _shown(self.key, write)])
+        unsigned = len(tokens) - len(signed)
+        return Outcome("UNKNOWN", f"the pattern {self.writer} finds no writer in {unsigned} values", len(tokens), "writes") if unsigned else None
 
 
 @dataclasses.dataclass(frozen=True)

@@ -21,7 +21,7 @@ COPIES_MAX = 100
 ZOOKEEPER_VARIABLE = "CONCLAVE_ZOOKEEPER"
 ZOOKEEPER_PLACE = r"(?<!\$)\{zookeeper\}"
 TREE = "zk/"  # the keys of ZooKeeper's nodes
-PATTERNS = {"token": 1, "number": 1, "id": 1, "line": 0}  # settings that are regular expressions, and the groups that they need
+PATTERNS = {"token": 1, "writer": 1, "number": 1, "id": 1, "line": 0}  # settings that are regular expressions, and the groups that they need
 
 
 class ScenarioError(Exception):

@@ -108,7 +108,7 @@ class Service:
                 works = any(write.value is not None and write.at_s >= from_s and wanted.proves_recovery(write.at_s, healed_s)
                             for write in self._witness.latest(wanted.key, 2))
             elif isinstance(wanted, LeaderProbe):
-                from_s = max(since_s, expired_s + wanted.overlap + 4 * wanted.every)  # time to prove an overlap
+                from_s = max(since_s, expired_s + wanted.proof_s)
                 works = self._probed[wanted.program].has_leader_since(from_s)
             else:
                 return self._clock() >= expired_s + wanted.within

@@ -21,7 +21,7 @@ def service_rounds(seed: int, scenario: Scenario, kinds: Collection[str], member
     programs = [program for program in scenario.programs if program.faults]
     readers = {wanted.program for wanted in scenario.properties if isinstance(wanted, (Agrees, Cache))}
     leaders = sum(isinstance(wanted, ELECTIONS) for wanted in scenario.properties)
-    overlap_s = max((wanted.overlap for wanted in scenario.properties if isinstance(wanted, LeaderProbe)), default=0.0)
+    overlap_s = max((wanted.proof_s for wanted in scenario.properties if isinstance(wanted, LeaderProbe)), default=0.0)
     minority_s = max((wanted.within for wanted in scenario.properties if getattr(wanted, "minority", False)), default=0.0)
 
     def half() -> tuple[str, ...]:

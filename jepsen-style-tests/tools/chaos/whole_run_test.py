@@ -34,9 +34,8 @@ class WholeRunTest(JudgedTest):
         self.expect("FAIL", "out of date", Cache("w", "k"), written_at(*range(20), lines=lines, calms=[(3, 20)]))
 
     def test_two_writers_of_one_token_fail(self):
-        shared = ["7 w-1", "7 w-2", "7 w-1"]
-        self.expect("FAIL", "same token 7", OneLeader("k"), values(*["5 w-1"] * 10, *shared, lines=COPIES))
-        self.expect("UNKNOWN", "", OneLeader("k"), values(*["5 assigns w-1", "5 assigns w-2"] * 10, *shared, lines=COPIES))
+        self.expect("FAIL", "same token 7", OneLeader("k", writer=r" (\w)"), values("5 a", "7 b", "7 c"))
+        self.expect("UNKNOWN", "no writer", OneLeader("k", writer=r" (\w)"), values("5 a", "7"))
 
     def test_a_counter_must_exist_and_count_after_the_fault(self):
         self.expect("FAIL", "deleted at 2", NoLostUpdate("k"), values("1", "2", None, faults=[fault("pause-program", 0.2, 0.8, "w")]))

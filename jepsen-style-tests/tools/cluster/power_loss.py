@@ -5,6 +5,7 @@ The preloaded library writes the undo journal. jepsen-style-tests/tools/preload/
 
 import contextlib
 import os
+import pathlib
 import shutil
 import stat
 import struct
@@ -53,6 +54,13 @@ def _restore(path: str, journal: str) -> None:
             _restore(os.path.join(path, name), journal)
     elif stat.S_ISREG(found.st_mode) and os.path.exists(log := os.path.join(journal, f"content-{found.st_ino}")):
         _restore_content(path, log)
+
+
+def untracked_files(data_dir: str, journal: str, since_ns: int) -> list[str]:
+    """Returns the relative paths of the files that were written since that time, but only by calls that the journal does not track."""
+    return sorted(str(path.relative_to(data_dir)) for path in pathlib.Path(data_dir).rglob("*")
+                  if stat.S_ISREG((found := path.lstat()).st_mode) and found.st_size > 0 and found.st_mtime_ns > since_ns
+                  and not os.path.exists(os.path.join(journal, f"content-{found.st_ino}")))
 
 
 def roll_back(data_dir: str, journal: str) -> None:

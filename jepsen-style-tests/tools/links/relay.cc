@@ -53,7 +53,7 @@ class Relay::Connection {
 
   void Begin(const std::string& from) {
     from_ = from;
-    links_ = relay_->LinksBetween(from, kind_ == PortKind::kForPrograms ? kClients : member_);
+    links_ = relay_->LinksBetween(from, IsToProgram() ? kClients : member_);
     OnFaultsChanged();
   }
 
@@ -68,8 +68,9 @@ class Relay::Connection {
   uint64_t InodeOfDialler() const { return InodeOfOtherEnd(dialling_fd_); }
   void SetProgram(const std::string& name) { program_ = &relay_->programs_[name]; }
   const std::string& member() const { return member_; }
+  bool IsToProgram() const { return kind_ == PortKind::kForPrograms; }
   bool IsToMemberFrom(const Program* program) const {
-    return program_ == program && kind_ != PortKind::kForPrograms && ended_ != nullptr;
+    return program_ == program && !IsToProgram() && ended_ != nullptr;
   }
   Instant answered_at() const { return passage_.has_value() ? passage_->answered_at() : Instant(); }
 
@@ -104,7 +105,7 @@ class Relay::Connection {
   // Returns the faults of programs that affect this connection, and records their impact.
   ProgramFaults ApplyProgramFaults() {
     if (program_ == nullptr) return {};
-    if (kind_ == PortKind::kForPrograms) {
+    if (IsToProgram()) {
       Program& listening = relay_->programs_[member_];
       const bool cut = program_->faults.partitioned != listening.faults.partitioned;
       program_->impact.partitioned |= cut;
@@ -208,11 +209,18 @@ void Relay::FindPrograms(bool of_all) {
   const bool one_restarts = std::any_of(programs_.begin(), programs_.end(), [](const auto& one) {
     return one.second.session == 0 && one.second.faults != ProgramFaults();
   });
+  const bool has_partition = std::any_of(programs_.begin(), programs_.end(), [](const auto& one) {
+    return one.second.faults.partitioned;
+  });
   const std::map<uint64_t, std::string> sockets = program_sockets_.Find();
   for (auto& [id, connection] : connections_) {
     if (!connection->IsOfUnknownClient() || (connection->has_begun() && !of_all)) continue;
     const auto found = sockets.empty() ? sockets.end() : sockets.find(connection->InodeOfDialler());
-    if (found != sockets.end()) connection->SetProgram(found->second);
+    if (found != sockets.end()) {
+      connection->SetProgram(found->second);
+    } else if (has_partition && connection->IsToProgram() && connection->InodeOfDialler() == 0) {
+      connection->Reset();  // its dialler has closed it, and may be on either side
+    }
     if (!connection->has_begun() && (found != sockets.end() || !one_restarts)) {
       connection->Begin(kClients);
     }

@@ -84,9 +84,12 @@ class ProcessesTest(unittest.TestCase):
         self.stack.close()
         self.assertFalse(self.is_daemon_alive())
 
-    def test_a_port_that_no_copy_listens_on_is_refused(self):
+    def test_a_placeholder_without_a_copy_is_refused(self):
         with self.assertRaisesRegex(scenario.ScenarioError, "{port:api}"):
             self.places.filled("{address:api}", "w")
+        with self.assertRaisesRegex(scenario.ScenarioError, "{data-dir:COPY}"):
+            self.places.filled("{data-dir}")
+        self.assertEqual(self.places.filled("{data-dir:w}"), self.places.data_dir("w"))
         self.assertEqual(self.places.filled("${port:x} {port} {port:80} {name}", "w"), "${port:x} {port} {port:80} w")
 
 
@@ -142,6 +145,23 @@ class ServiceTest(unittest.TestCase):
                     self.wait_for_lines(history, error, stream="errors")
                     wait_until(lambda: history()["lives"]["w"] == history()["lives"]["w"], HANG_LIMIT_S, "its life to end")
         self.assertEqual((self.reached(), self.trial.result()["verdict"]), ([["w"]] * 5, "PASS"))
+
+    def test_a_power_loss_that_misses_a_file_does_not_count(self):
+        command = ["sh", "-c", "echo $$ >{data-dir}/pid; echo a | sed s/a/b/ >{data-dir}/by-stdio; echo up; sleep 600"]
+        with self.trial.cluster(1), self.trial.service({"w": {"command": command, "preload": True, "ready": {"line": "up"}}}):
+            with self.trial.fault("power-loss-program", "w"):
+                pass
+        self.assertIn("without effect on the file by-stdio of w", self.trial.result()["faults"][0]["text"])
+
+    def test_messages_on_closed_connections_do_not_cross_a_partition(self):
+        receive = "import socket; port = socket.create_server(('127.0.0.1', {port:in}))\nwhile True: print(port.accept()[0].recv(99).decode())"
+        send = "while sleep 0.05; do now=$(date +%s.%N); echo -n $now >/dev/tcp/${0/:/\\/}; echo sent; done"
+        programs = {"peer": {"command": [sys.executable, "-c", receive], "ready": {"line": "."}},
+                    "w": {"command": ["bash", "-c", send, "{address:in:peer}"]}}
+        with self.trial.cluster(1), self.trial.service(programs) as history, self.trial.fault("partition-program", "w"):
+            began = time.time()
+            self.wait_for_lines(history, "sent", 10)
+            self.assertEqual([text for _, text in history()["lines"]["peer"] if float(text or 0) > began], [])
 
     def test_a_copy_that_cannot_restart_fails_and_each_run_has_a_new_directory(self):
         programs = {"w": {"command": ["sh", "-c", "mkdir {data-dir}/lock && echo up && sleep 600"], "ready": {"line": "^up"}}}
