@@ -11,11 +11,11 @@ from chaos.evidence import Write
 from chaos.probes import ProbedLeadership
 from chaos.programs import Program
 from chaos.safety import OneLeader, numbered
+from chaos.scenario import LEASE_MAX_S
 from chaos.store import NoAnswer, ask_any, decoded, prefix_range
 from chaos.target import Refused
 from chaos.witness import Witness
 
-LEASE_MAX_S = 300.0  # longer leases are not waited for
 LEASE_ASSUMED_S = 15.0  # of a leader that uses no lease of the store
 LEASES_READ_MAX = 200
 TAKE_OVER_S = 3.0  # how long a successor may need once the lease has expired
@@ -26,14 +26,14 @@ PROBE_MIN_S = 0.5
 RECENT = 20  # writes
 
 
-def longest_lease_s(addresses: Sequence[str]) -> float | None:
-    """Returns the longest TTL of the store's leases, up to LEASE_MAX_S. Returns None if there is none, or if no member answers."""
+def longest_lease_s(addresses: Sequence[str], max_s: float) -> float | None:
+    """Returns the longest TTL of the store's leases, up to `max_s`. Returns None if there is none, or if no member answers."""
     ttls = []
     with contextlib.suppress(NoAnswer):
         leases = ask_any(addresses, "lease/leases", 0).get("leases", [])
         for lease in leases[::len(leases) // LEASES_READ_MAX + 1]:
             ttls.append(int(ask_any(addresses, "lease/timetolive", 0, ID=lease["ID"]).get("grantedTTL", 0)))
-    return max((ttl for ttl in ttls if 0 < ttl <= LEASE_MAX_S), default=None)
+    return max((ttl for ttl in ttls if 0 < ttl <= max_s), default=None)
 
 
 def named_in(text: str, names: Sequence[str]) -> str | None:
@@ -135,7 +135,9 @@ class Leadership:
 class Aim:
     """What the nemesis needs to know about a service. Faults aim at its `leaderships` in turn."""
 
-    def __init__(self, leaderships: Sequence[Leadership | ProbedLeadership], addresses: Sequence[str], copies: Sequence[Program]):
+    def __init__(self, leaderships: Sequence[Leadership | ProbedLeadership], addresses: Sequence[str], copies: Sequence[Program],
+                 lease_max_s: float = LEASE_MAX_S):
+        self._lease_max_s = lease_max_s
         self._turns = itertools.cycle(leaderships)
         self._leadership = leaderships[0] if leaderships else None
         self._addresses = addresses
@@ -186,7 +188,7 @@ class Aim:
 
     def lease_s(self) -> float:
         """Returns the longest TTL that the store has had in any call, or else the `lease` of the property, or else 0."""
-        self._lease_s = max(self._lease_s, longest_lease_s(self._addresses) or 0.0)
+        self._lease_s = max(self._lease_s, longest_lease_s(self._addresses, self._lease_max_s) or 0.0)
         return self._lease_s or (self._leadership.wanted.lease if self._leadership is not None else 0.0)
 
     def _running(self, but: set[str]) -> list[Program]:

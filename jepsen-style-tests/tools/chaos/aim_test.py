@@ -82,6 +82,21 @@ class AimTest(unittest.TestCase):
         world.sleep(1)
         self.assertEqual((is_outlived(), world.leadership.owners), (True, {7: "w-1", 9: "w-2"}))
 
+    def test_ignores_leases_above_the_limit(self):
+        World(self, 1, None)
+        self.assertEqual([aim.Aim([], [], [], limit_s).lease_s() for limit_s in (2, 5, 300)], [0, 3, 10])
+
+    def test_a_standby_and_an_outage_outlast_the_lease_despite_a_hand_over(self):
+        for hit, is_outage, lasts_s in (({"w-2"}, False, 10), (set(MEMBERS), True, 15)):
+            world = World(self, 3, "w-1", "w-1 by 7")
+            world.sleep(1)
+            is_outlived = world.aim.lease_outlived(hit, set(), is_outage)
+            world.value = "w-3 by 9"
+            world.sleep(lasts_s)
+            self.assertFalse(is_outlived())
+            world.sleep(1)
+            self.assertTrue(is_outlived())
+
     def test_remembers_a_lease_that_exists_only_now_and_then(self):
         world = World(self, 2, None)
         without_leader = aim.Aim([], [], world.copies)

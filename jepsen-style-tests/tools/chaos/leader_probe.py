@@ -7,6 +7,7 @@ from typing import Iterator, NamedTuple, Sequence
 
 from chaos.evidence import Evidence, Outcome
 from chaos.liveness import Lapse, first_violation, untested_minority
+from chaos.overload import AMPLE_S
 from chaos.safety import DEPOSING
 
 HALTING = ("pause-program", "kill-program", "power-loss-program")  # a probe that reads a file can say yes for a copy that does not run
@@ -77,7 +78,9 @@ class LeaderProbe:
             return None
         old, new, to_s = both[0]
         events = [(term.from_s, f"{term.copy} began to answer that it leads") for term in (old, new)]
-        misses = [(term.from_s, until_s) for _, term, until_s in both] if self.overlap else []
+        misses = [(term.from_s, until_s) for _, term, until_s in both]
+        if not self.overlap or any(until_s - from_s >= max(AMPLE_S, 2 * self.overlap) for from_s, until_s in misses):
+            misses = []  # no overload excuses this
         return Outcome("FAIL", f"{old.copy} and {new.copy} both led for {to_s - new.from_s:.1f} s", checked, "answers", new.from_s + self.overlap,
                        [old.copy, new.copy], events, misses)
 

@@ -56,6 +56,7 @@ class ProbedLeadership:
         self.probes = [Probe(wanted.run, wanted.line, copy, places) for copy in copies if copy.spec.name == wanted.program]
         self.answers: dict[str, list[Answer]] = {probe.copy.name: [] for probe in self.probes}
         self._leaders: list[str] = []
+        self._last_to_lead = ""
         self._clock = clock
         self._stop = threading.Event()
         self._threads = [threading.Thread(target=self._follow, args=(probe,), daemon=True) for probe in self.probes]
@@ -87,6 +88,8 @@ class ProbedLeadership:
             asked_s = self._clock()
             leads = not probe.copy.is_paused and probe.ask()
             self.answers[name].append(Answer(asked_s, self._clock(), leads))
-            if leads and not led and self._leaders[-1:] != [name]:
+            if leads and not led and self._last_to_lead != name:
                 self._leaders.append(name)
+            if leads:
+                self._last_to_lead = name
             led = leads

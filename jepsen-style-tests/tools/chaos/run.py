@@ -104,7 +104,7 @@ class Run:
         with contextlib.ExitStack() as stack:
             self._target = stack.enter_context(self._plan.target())
             version = self._target.version()
-            scenario = self._plan.scenario
+            scenario = self._plan.scenario or Scenario("", "", (), (), {})
             if self._plan.workloads:
                 self._load = stack.enter_context(Load(self._plan.clients, self._target.endpoints, self._plan.workloads, self._plan.seed,
                                                       self._plan.rate, self._recoveries, self._history.next_load(), self._target.zookeeper))
@@ -114,8 +114,7 @@ class Run:
                 self._load.began = self._began
             self._leaders = stack.enter_context(LeaderWatch(self._target.addresses, self._clock))
             self._service = stack.enter_context(contextlib.closing(Service(
-                scenario.programs if scenario is not None else (), scenario.properties if scenario is not None else (),
-                self._target, self._plan.members, self._clock, self._wait)))
+                scenario.programs, scenario.properties, self._target, self._plan.members, self._clock, self._wait, scenario.lease_max_s)))
             self._nemesis = Nemesis(self._schedule, self._target.faults, self._target.members, self._service.copies,
                                     self._clock, self._leaders.now, self, self._plan.versions)
             self._nemesis.service = self._service

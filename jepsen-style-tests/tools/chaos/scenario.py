@@ -18,6 +18,7 @@ from chaos.times import seconds_of
 from chaos.yaml_text import parse_yaml
 
 COPIES_MAX = 100
+LEASE_MAX_S = 300.0
 ZOOKEEPER_VARIABLE = "CONCLAVE_ZOOKEEPER"
 ZOOKEEPER_PLACE = r"(?<!\$)\{zookeeper\}"
 TREE = "zk/"  # the keys of ZooKeeper's nodes
@@ -67,6 +68,7 @@ class Scenario:
     programs: tuple[ProgramSpec, ...]
     properties: tuple[Property, ...]
     settings: Mapping[str, Any]
+    lease_max_s: float = LEASE_MAX_S  # longer leases are not waited for
 
     @property
     def calm_s(self) -> float:
@@ -203,9 +205,10 @@ def load(path: str) -> Scenario:
     with open(path, "rb") as file:
         text = file.read()
     try:
-        fields = _fields("a scenario", parse_yaml(text), ("programs", "properties"), ("title", *SETTINGS))
+        fields = _fields("a scenario", parse_yaml(text), ("programs", "properties"), ("title", "lease-max", *SETTINGS))
         programs, properties = parse(fields["programs"], fields["properties"], directory)
+        lease_max_s = seconds_of(fields.get("lease-max", LEASE_MAX_S))
     except (ScenarioError, ValueError) as error:
         raise ScenarioError(f"{path}: {error}") from None
     settings = {name: fields[name] for name in SETTINGS if name in fields}
-    return Scenario(path, str(fields.get("title", os.path.basename(path))), programs, properties, settings)
+    return Scenario(path, str(fields.get("title", os.path.basename(path))), programs, properties, settings, lease_max_s)

@@ -9,7 +9,7 @@ from typing import Any, Callable, Mapping, Sequence
 from cluster import HANG_LIMIT_S
 
 from chaos import crashes, readiness
-from chaos.aim import Aim, Leadership, longest_lease_s
+from chaos.aim import Aim, Leadership
 from chaos.evidence import Evidence, Interval, Keys
 from chaos.leader_probe import LeaderProbe
 from chaos.liveness import Agrees, Cache, Recovers
@@ -19,7 +19,7 @@ from chaos.probes import ProbedLeadership
 from chaos.properties import Command, Property, judge_all, keys_of
 from chaos.reach import Reach
 from chaos.safety import OneLeader
-from chaos.scenario import ProgramSpec
+from chaos.scenario import LEASE_MAX_S, ProgramSpec
 from chaos.service_summary import summarize
 from chaos.target import Target
 from chaos.witness import Witness
@@ -34,7 +34,7 @@ class Service:
     `wait` lets time pass, and calls `look_after` meanwhile."""
 
     def __init__(self, programs: Sequence[ProgramSpec], properties: Sequence[Property], target: Target, voters: int,
-                 clock: Callable[[], float], wait: Callable[[float], None]):
+                 clock: Callable[[], float], wait: Callable[[float], None], lease_max_s: float = LEASE_MAX_S):
         self.evidence: Evidence | None = None  # set by `judge`
         self.summary: dict[str, Any] | None = None  # likewise; the field `service` of the result
         self._addresses = list(target.addresses.values())
@@ -59,7 +59,7 @@ class Service:
                                  for wanted in properties if isinstance(wanted, OneLeader)]
             self._probed = {wanted.program: stack.enter_context(ProbedLeadership(wanted, self.copies, places, clock))
                             for wanted in properties if isinstance(wanted, LeaderProbe)}
-            self.aim = Aim([*self._leaderships, *self._probed.values()], self._addresses, [copy for copy in self.copies if copy.spec.faults])
+            self.aim = Aim([*self._leaderships, *self._probed.values()], self._addresses, [copy for copy in self.copies if copy.spec.faults], lease_max_s)
             self.close = stack.pop_all().close
 
     def look_after(self, down: set[str]) -> None:
@@ -81,8 +81,8 @@ class Service:
         if missing := self._readiness.wait_for_start(lambda: next(filter(None, map(self._missing, self._properties)), "")):
             say(f"the service is not up: {missing}. If it needs more time, give its programs a `ready` condition")
         self._calms[0] = self._clock(), math.inf
-        if self.copies:
-            self.aim.lease_s()  # a service that dies has no lease later
+        if self.copies and (lease_s := self.aim.lease_s()):  # read now, because a service that dies has no lease later
+            say(f"faults and recoveries wait for leases of {lease_s:g} s, which makes the run longer; `lease-max` in a scenario limits that")
 
     def broken(self) -> None:
         """Ends the time without faults."""
@@ -143,7 +143,7 @@ class Service:
         if not self._properties and not self.copies:
             return []
         self.evidence = self.record(faults)
-        found = judge_all(self._properties, self.evidence) + self._judge_programs(self.evidence, longest_lease_s(self._addresses) or 0.0, True)
+        found = judge_all(self._properties, self.evidence) + self._judge_programs(self.evidence, self.aim.lease_s(), True)
         self.summary = summarize(self._properties, self.evidence, found)
         return found
 
@@ -158,7 +158,7 @@ class Service:
         if first(self._witness.complete(), 0.0) is None:
             return None
         # The record may only be behind the store. Asking the store can block, so it is done only now.
-        return first(self._catch_up(CATCH_UP_S), longest_lease_s(self._addresses) or 0.0)
+        return first(self._catch_up(CATCH_UP_S), self.aim.lease_s())
 
     def _judge_programs(self, evidence: Evidence, lease_s: float, is_final: bool) -> list[dict[str, Any]]:
         exits = crashes.judge_exits(evidence, {copy.name for copy in self.copies if copy.spec.restart}, lease_s, is_final)

@@ -20,6 +20,7 @@ from cluster import HANG_LIMIT_S, Binary, Cluster, Member, MemberFailed
 from cluster.programs import find_beside
 
 from chaos.display import Display
+from chaos.evidence import Outcome, reached_by
 from chaos.history import History
 from chaos.kinds import KINDS
 from chaos.leaders import EVERY_S, LeaderWatch
@@ -198,6 +199,7 @@ class Trial:
         with contextlib.closing(Service(specs, wanted, target, cluster.size, self.clock, self.wait)) as service:
             self._service = nemesis.service = service
             self._copies += service.copies
+            earlier = len(nemesis.records)
             try:
                 if not nemesis.is_broken:
                     service.wait_until_up(self.happened)
@@ -210,6 +212,8 @@ class Trial:
                 self._copies.clear()
             first = len(self._checks)
             self._checks += service.judge(nemesis.records)
+            if (faults := nemesis.records[earlier:]) and not any(map(reached_by, faults)):
+                self.add(Outcome("INVALID", "no fault had an effect", len(faults), "faults").to_dict("faults reach the service"))
             self._service_summary = service.summary
             self._history.add_service(service.evidence, first, {"programs": dict(programs), "properties": list(properties)})
 

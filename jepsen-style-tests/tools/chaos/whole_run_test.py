@@ -70,8 +70,8 @@ class LeaderProbeTest(JudgedTest):
         """Each character is the answer in one second, and L means that the copy leads. The fault lasts from 1.5 s to 6.5 s."""
         answers = {copy: [Answer(at_s, at_s + takes_s, sign == "L") for at_s, sign in enumerate(signs)]
                    for copy, signs in zip(COPIES, (first, second), strict=True)}
-        self.expect(verdict, explanation, LeaderProbe("w", ["probe"], within=3, **settings),
-                    record(lines=COPIES, answers=answers, faults=[fault(kind, 1.5, 6.5, "w-1")], calms=[(6.5, 12)]))
+        return self.expect(verdict, explanation, LeaderProbe("w", ["probe"], within=3, **settings),
+                           record(lines=COPIES, answers=answers, faults=[fault(kind, 1.5, 6.5, "w-1")], calms=[(6.5, 12)]))
 
     def test_a_hand_over_under_a_fault_passes(self):
         self.check("PASS", "", "LLL.........", "....LLLLLLLL")
@@ -82,6 +82,10 @@ class LeaderProbeTest(JudgedTest):
     def test_two_leaders_fail(self):
         self.check("FAIL", "both led for 1.9 s", "LLLLLLL.....", "....LLLLLLLL")
         self.check("PASS", "", "LLLLLLL.....", "....LLLLLLLL", overlap=2)
+
+    def test_overload_excuses_only_a_short_overlap(self):
+        for seconds, is_excused in ((12, True), (40, False)):
+            self.assertEqual("latency" in self.check("FAIL", "both led", "L" * seconds, "L" * seconds, overlap=2), is_excused)
 
     def test_one_answer_within_another_term_fails(self):
         self.check("FAIL", "both led", "LLL.....L...", "....LLLLLLLL")

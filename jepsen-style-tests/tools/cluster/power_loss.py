@@ -53,7 +53,9 @@ def _restore(path: str, journal: str) -> None:
         for name in os.listdir(path):
             _restore(os.path.join(path, name), journal)
     elif stat.S_ISREG(found.st_mode) and os.path.exists(log := os.path.join(journal, f"content-{found.st_ino}")):
+        os.chmod(path, found.st_mode | stat.S_IRUSR | stat.S_IWUSR)
         _restore_content(path, log)
+        os.chmod(path, found.st_mode)
 
 
 def untracked_files(data_dir: str, journal: str, since_ns: int) -> list[str]:

@@ -166,7 +166,9 @@ absl::StatusOr<uint16_t> Relay::AddPort(PortKind kind, const std::string& member
       });
   if (!listener.ok()) return listener.status();
   listeners_.push_back(*std::move(listener));
-  return listeners_.back()->address().port();
+  const uint16_t bound = listeners_.back()->address().port();
+  if (!client.empty()) clients_by_address_["127.0.0.1:" + std::to_string(bound)] = client;
+  return bound;
 }
 
 void Relay::Accept(PortKind kind, const std::string& member, const std::string& client,
@@ -212,7 +214,11 @@ void Relay::FindPrograms(bool of_all) {
   const bool has_partition = std::any_of(programs_.begin(), programs_.end(), [](const auto& one) {
     return one.second.faults.partitioned;
   });
-  const std::map<uint64_t, std::string> sockets = program_sockets_.Find();
+  std::map<std::string, std::string> with_faults = clients_by_address_;
+  std::erase_if(with_faults, [this](const auto& one) {
+    return programs_[one.second].faults == ProgramFaults();
+  });
+  const std::map<uint64_t, std::string> sockets = program_sockets_.Find(with_faults);
   for (auto& [id, connection] : connections_) {
     if (!connection->IsOfUnknownClient() || (connection->has_begun() && !of_all)) continue;
     const auto found = sockets.empty() ? sockets.end() : sockets.find(connection->InodeOfDialler());

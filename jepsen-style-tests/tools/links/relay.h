@@ -48,6 +48,7 @@ class Relay {
   // Takes connections at a port of 127.0.0.1, which it returns, for 0 lets the kernel choose, and
   // passes them on to another one, where the member listens. Unavailable if the port is taken.
   // Unless `client` is empty, all connections at this port belong to the program of that name.
+  // So do processes that were started with its address, because they may discover the other ports.
   absl::StatusOr<uint16_t> AddPort(PortKind kind, const std::string& member, uint16_t port,
                                    uint16_t listens_at, const std::string& client = "");
   // Who dials a peer port is known by its process. A pid of 0 announces a start: connections of
@@ -93,6 +94,7 @@ class Relay {
   Random random_;
   std::map<std::string, pid_t> processes_;
   std::map<std::string, Program> programs_;  // never erased, because connections point to them
+  std::map<std::string, std::string> clients_by_address_;
   ProgramSockets program_sockets_;
   bool search_posted_ = false;
   TimerId peer_search_ = 0;

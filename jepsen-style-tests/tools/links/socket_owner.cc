@@ -119,6 +119,20 @@ pid_t ParentOf(pid_t pid) {
   return parent;
 }
 
+// Returns the name for an address that the process was started with, or "".
+std::string NameByAddress(pid_t pid, const std::map<std::string, std::string>& names) {
+  if (names.empty()) return "";
+  for (const char* const part : {"cmdline", "environ"}) {
+    std::ifstream file(fmt::format("/proc/{}/{}", pid, part));
+    for (std::string word; std::getline(file, word, '\0');) {
+      for (const auto& [address, name] : names) {
+        if (word.find(address) != std::string::npos) return name;
+      }
+    }
+  }
+  return "";
+}
+
 }  // namespace
 
 uint64_t InodeOfOtherEnd(int socket) {
@@ -157,9 +171,10 @@ pid_t ProgramSockets::SessionOf(pid_t pid) const {
   return 0;
 }
 
-std::map<uint64_t, std::string> ProgramSockets::Find() {
+std::map<uint64_t, std::string> ProgramSockets::Find(
+    const std::map<std::string, std::string>& names_by_address) {
   std::map<uint64_t, std::string> sockets;
-  if (names_.empty()) return sockets;
+  if (names_.empty() && names_by_address.empty()) return sockets;
   const std::map<pid_t, pid_t> known = std::exchange(sessions_, {});
   std::error_code error;
   std::filesystem::directory_iterator it("/proc", error);
@@ -167,8 +182,10 @@ std::map<uint64_t, std::string> ProgramSockets::Find() {
     pid_t pid = 0;
     if (!absl::SimpleAtoi(it->path().filename().native(), &pid)) continue;
     const pid_t session = sessions_[pid] = known.contains(pid) ? known.at(pid) : SessionOf(pid);
-    if (session == 0) continue;
-    for (const uint64_t inode : SocketsOf(pid)) sockets[inode] = names_.at(session);
+    const std::string name =
+        session != 0 ? names_.at(session) : NameByAddress(pid, names_by_address);
+    if (name.empty()) continue;
+    for (const uint64_t inode : SocketsOf(pid)) sockets[inode] = name;
   }
   return sockets;
 }

@@ -25,8 +25,9 @@ class ProgramSockets {
   explicit ProgramSockets(std::map<pid_t, std::string> names_by_session = {})
       : names_(std::move(names_by_session)) {}
 
-  // Returns the open sockets: the name of the program by the inode.
-  std::map<uint64_t, std::string> Find();
+  // Returns the open sockets: the name of the program by the inode. A process also belongs to a
+  // program if its arguments or environment contain one of the addresses.
+  std::map<uint64_t, std::string> Find(const std::map<std::string, std::string>& names_by_address);
 
  private:
   // Returns the session of the program that the process belongs to, or 0.

@@ -2,10 +2,11 @@
 // clocks never jump, but all clocks may run too fast or too slowly. Whoever waits for a time, or
 // for some time, waits by the clock that it sees.
 //
-// Covered are the calls that C++'s <chrono> and <condition_variable>, epoll and sleeping make. A
-// wait that has begun keeps its end when the clocks are changed.
+// Covered are the calls that C++'s <chrono> and <condition_variable>, semaphores, epoll and
+// sleeping make. A wait that has begun keeps its end when the clocks are changed.
 #include <poll.h>
 #include <pthread.h>
+#include <semaphore.h>
 #include <sys/epoll.h>
 #include <sys/time.h>
 
@@ -134,6 +135,16 @@ int pthread_cond_clockwait(pthread_cond_t* condition, pthread_mutex_t* mutex, cl
                            const timespec* when) {
   const timespec deadline = TrueDeadline(clock, *when);
   return NEXT(pthread_cond_clockwait)(condition, mutex, clock, &deadline);
+}
+
+int sem_timedwait(sem_t* semaphore, const timespec* when) {
+  const timespec deadline = TrueDeadline(CLOCK_REALTIME, *when);
+  return NEXT(sem_timedwait)(semaphore, &deadline);
+}
+
+int sem_clockwait(sem_t* semaphore, clockid_t clock, const timespec* when) {
+  const timespec deadline = TrueDeadline(clock, *when);
+  return NEXT(sem_clockwait)(semaphore, clock, &deadline);
 }
 
 int epoll_wait(int epoll, epoll_event* events, int count, int timeout) {

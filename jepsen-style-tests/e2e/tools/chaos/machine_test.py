@@ -152,6 +152,7 @@ class ServiceTest(unittest.TestCase):
             with self.trial.fault("power-loss-program", "w"):
                 pass
         self.assertIn("without effect on the file by-stdio of w", self.trial.result()["faults"][0]["text"])
+        self.assertEqual(self.trial.result()["verdict"], "INVALID")
 
     def test_messages_on_closed_connections_do_not_cross_a_partition(self):
         receive = "import socket; port = socket.create_server(('127.0.0.1', {port:in}))\nwhile True: print(port.accept()[0].recv(99).decode())"

@@ -84,6 +84,8 @@ def test_the_shell_cuts_off_a_client_of_a_production_cluster(conclave_cluster: C
     assert len(conclave_cluster.members) == 4
     shell(f"""own=$(conclave-cluster client a); conclave-cluster cut-off a; {PUT}
               eval "$own"; conclavectl --dial-timeout=1s --command-timeout=1s get key && exit 1
+              ETCDCTL_ENDPOINTS={conclave_cluster.endpoints[0]} CONCLAVE_ENDPOINTS={conclave_cluster.endpoints[0]} STARTED_WITH=$own \\
+                conclavectl --dial-timeout=1s --command-timeout=1s get key && exit 1  # as if it had discovered that address
               conclave-cluster heal; {PUT}""")
 
 

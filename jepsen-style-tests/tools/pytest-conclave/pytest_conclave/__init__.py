@@ -66,7 +66,7 @@ def conclave_cluster(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyP
 def conclave_chaos(tmp_path_factory: pytest.TempPathFactory) -> Callable[..., None]:
     """A function that runs `conclave-chaos run --scenario SCENARIO OPTION...`, and fails the test with its output unless the verdict is PASS."""
     def run(scenario: str | os.PathLike[str], *options: object) -> None:
-        command = [_find("conclave-chaos"), "run", "--scenario", os.fspath(scenario), *map(str, options)]
+        command = ["setpriv", "--pdeathsig", "TERM", "--", _find("conclave-chaos"), "run", "--scenario", os.fspath(scenario), *map(str, options)]
         log = tmp_path_factory.mktemp("conclave-chaos") / "output.log"
         with log.open("wb") as file:
             status = subprocess.call(command, stdin=subprocess.DEVNULL, stdout=file, stderr=file)
