@@ -1,5 +1,6 @@
 """Fetches packages of other languages into build/, once, with those languages' own tools."""
 
+import glob
 import hashlib
 import os
 import pathlib
@@ -32,6 +33,19 @@ def fetched(description: pathlib.Path, command: list[str]) -> pathlib.Path:
 def class_path(pom: pathlib.Path) -> str:
     """Returns the class path of the dependencies in a pom.xml. Raises UnavailableError."""
     return f"{fetched(pom, ['mvn', '-q', '-B', 'dependency:copy-dependencies', '-DoutputDirectory=jars'])}/jars/*"
+
+
+def node_modules(package: pathlib.Path) -> pathlib.Path:
+    """Returns the folder with the dependencies in a package.json. Raises UnavailableError."""
+    return fetched(package, ["npm", "install", "--ignore-scripts", "--no-audit", "--no-fund"]) / "node_modules"
+
+
+def postgres_bin() -> str:
+    """Returns the folder of PostgreSQL's programs. Raises UnavailableError."""
+    found = glob.glob("/usr/lib/postgresql/*/bin/initdb")
+    if not found:
+        raise UnavailableError("PostgreSQL is not installed; run scripts/install-deps --full")
+    return os.path.dirname(max(found))
 
 
 def python_with(requirements: pathlib.Path) -> str:

@@ -2,7 +2,7 @@
 
 import pathlib
 
-from e2e.support.packages import class_path, fetched
+from e2e.support.packages import class_path, node_modules
 
 HERE = pathlib.Path(__file__).resolve().parent
 
@@ -15,5 +15,5 @@ def jetcd() -> list[str]:
 
 def etcd3() -> list[str]:
     """The command that runs etcd3/smoke.js."""
-    modules = fetched(HERE / "etcd3/package.json", ["npm", "install", "--ignore-scripts", "--no-audit", "--no-fund"]) / "node_modules"
+    modules = node_modules(HERE / "etcd3/package.json")
     return ["env", f"NODE_PATH={modules}", "node", f"{HERE}/etcd3/smoke.js"]

@@ -6,7 +6,6 @@ Then the primary is killed. Once its session expires, the replica must be promot
 
 import argparse
 import contextlib
-import glob
 import http.client
 import json
 import os
@@ -19,19 +18,12 @@ from cluster import HANG_LIMIT_S, wait_until
 from cluster.member import HOST
 from e2e.compat.zookeeper.programs.servers import STEP_LIMIT_S, Servers, add_reference_option, ensemble, kill_leaders_during, stats
 from e2e.compat.zookeeper.programs.workspace import Workspace, skips_if_unavailable
-from e2e.support.packages import UnavailableError
+from e2e.support.packages import postgres_bin
 
 LEADER_LOCK = "/service/demo/leader"
 # Patroni's default session timeout and retry timeout, with a shorter cycle.
 TIMES = {"ttl": 30, "retry_timeout": 10, "loop_wait": 1}
 UNPRIVILEGED_USER = "nobody"  # PostgreSQL does not run as root
-
-
-def postgres_bin() -> str:
-    found = glob.glob("/usr/lib/postgresql/*/bin/initdb")
-    if not found:
-        raise UnavailableError("PostgreSQL is not installed; run scripts/install-deps --full")
-    return os.path.dirname(max(found))
 
 
 class Node:

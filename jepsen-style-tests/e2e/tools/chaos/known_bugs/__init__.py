@@ -1,0 +1,1 @@
+"""Small services on libraries with published bugs, and their corrected twins."""
