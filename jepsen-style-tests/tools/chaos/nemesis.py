@@ -65,7 +65,6 @@ class Nemesis:
         self._may_end: set[str] = set()  # members that a fault in force may make end themselves
         self._disk_was_full = False
         self._lease_wait: tuple[float, Callable[[], bool]] | None = None  # since when, and whether it is over
-        self._waited_s = 0.0  # for leases and for the service, in all
         self._settles = False  # the next round waits for the service
         self.service: Service | None = None
         self.records: list[dict[str, Any]] = []  # as the result has them
@@ -90,7 +89,7 @@ class Nemesis:
     @property
     def end_s(self) -> float:
         """When the schedule is over, as far as is known now. Its time stands still while a fault waits for a lease to expire."""
-        return self._clock() + LOOK_AT_LEASE_EVERY_S if self._lease_wait is not None else self._schedule.seconds + self._waited_s
+        return self._clock() + LOOK_AT_LEASE_EVERY_S if self._lease_wait is not None else self._schedule.seconds + self._behind_s
 
     def waits_for_lease(self) -> bool:
         """Returns whether a fault still waits for a lease to expire. Postpones the rest of the schedule once it does not."""
@@ -101,7 +100,6 @@ class Nemesis:
 
     def postpone(self, seconds: float) -> None:
         """Moves the rest of the schedule, and its end."""
-        self._waited_s += seconds
         self._behind_s += seconds
 
     def advance(self) -> None:

@@ -59,6 +59,12 @@ class NemesisTest(unittest.TestCase):
         self.assertEqual(bench.play(), ["1 broken", "1 kill m0", "3 heal", "3 healed False"])
         self.assertEqual(bench.nemesis.records, [{"from_s": 1, "to_s": 3, "kind": "kill", "members": ["m0"], "text": "m0 killed"}])
 
+    def test_a_late_heal_does_not_push_the_last_fault_out_of_the_run(self):
+        bench = Bench(Fault("kill", 1, 1, ("m0",)), Fault("kill", 98, 1, ("m1",)))
+        bench.now_s = 7
+        bench.nemesis.advance()
+        self.assertEqual((bench.nemesis.next_s, bench.nemesis.end_s), (103, 105))
+
     def test_follows_the_leader(self):
         bench = Bench(Fault("kill", 1, 1, ("leader",)), Fault("pause", 5, 1, ("leader", "follower1")))
         bench.now_s = 1
