@@ -142,6 +142,11 @@ class RoundsTest(unittest.TestCase):
     def test_a_short_run_keeps_time_for_random_faults(self):
         self.assertIn("kill", [fault.kind for fault in self.drawn("unfenced-write", 1, ["kill", "pause-program", "cut-program", "kill-program"], 30)])
 
+    def test_the_rounds_that_the_properties_need_come_first(self):
+        parsed = scenario.parse({"w": {"command": "true", "copies": 3}}, [{"one-leader": {"key": "k"}}, {"at-most-once": {"prefix": "p"}}], ".")
+        rounds = service_rounds(1, scenario.Scenario("", "", *parsed, {}), USUAL, MEMBERS)
+        self.assertEqual({faults[0].kind for faults in rounds[:4]}, {"pause-program", "disconnect-program", "lose-program-answers"})
+
     def test_only_the_chosen_kinds_are_used(self):
         self.assertEqual({fault.kind for fault in self.drawn("unfenced-write", 1, ["kill", "cut-program"])}, {"kill", "cut-program"})
 

@@ -8,6 +8,7 @@ from chaos.kinds import KINDS, LEADER, LEADING_COPY, STANDBY_COPIES, USED_MEMBER
 from chaos.leader_probe import PARENT, LeaderProbe
 from chaos.liveness import Agrees, Cache
 from chaos.properties import ELECTIONS
+from chaos.safety import AtMostOnce
 from chaos.scenario import Scenario
 from chaos.schedule import Fault
 
@@ -56,6 +57,8 @@ def service_rounds(seed: int, scenario: Scenario, kinds: Collection[str], member
     minorities = [[Fault("partition", 0, minority_s + FAIL_OVER_S, (member,))] for member in members if minority_s]
     machines = [[Fault(kind.name, 0, FOR_S, all_for(kind.name) if kind.name == "power-loss-program" else tuple(dice.some(all_for(kind.name), 1)),
                        kind.amounts[-1])] for kind in KINDS.values() if kind.needs_preload and all_for(kind.name)]
-    rounds = [*leases, *minorities, *connections] if leaders else [*connections, *minorities, *leases]
+    # A short run must still have the rounds without which a property cannot pass.
+    needs_connections = not leaders or any(isinstance(wanted, (AtMostOnce, Cache)) for wanted in scenario.properties)
+    rounds = [*leases[:leaders], *connections, *minorities, *leases[leaders:]] if needs_connections else [*leases, *minorities, *connections]
     return [[dataclasses.replace(fault, settle=True) for fault in faults] for faults in (*rounds, *machines)
             if scenario.programs and all(fault.kind in kinds and fault.members for fault in faults)]
