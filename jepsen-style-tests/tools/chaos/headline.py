@@ -36,13 +36,17 @@ def checks(result: dict[str, Any]) -> list[tuple[str, dict[str, Any]]]:
             *((one["name"], one) for one in result["properties"])]
 
 
-def had_effect(fault: dict[str, Any], result: dict[str, Any]) -> bool:
+def has_workloads(result: dict[str, Any]) -> bool:
+    return bool(result["clients"] or result["verdicts"])
+
+
+def had_effect(fault: dict[str, Any], with_workloads: bool) -> bool:
     """Returns false if the fault reached none of its targets. Workloads use all members, so every fault of a member reaches them."""
-    return fault.get("reached") != [] or (bool(result["clients"] or result["verdicts"]) and "program" not in fault["kind"])
+    return fault.get("reached") != [] or (with_workloads and "program" not in fault["kind"])
 
 
 def effective_faults(result: dict[str, Any]) -> list[dict[str, Any]]:
-    return [fault for fault in result["faults"] if had_effect(fault, result)]
+    return [fault for fault in result["faults"] if had_effect(fault, has_workloads(result))]
 
 
 def _without_effect(result: dict[str, Any]) -> str:

@@ -14,7 +14,7 @@ from typing import Any
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
-from chaos.headline import facts, had_effect, headline, leader_spans, load_rows, origin  # noqa: E402
+from chaos.headline import facts, had_effect, has_workloads, headline, leader_spans, load_rows, origin  # noqa: E402
 from chaos.overload import Overload  # noqa: E402
 from chaos.report_data import UnreadableResult, read_result  # noqa: E402
 from chaos.report_page import chip, escaped, facts_list, write_page  # noqa: E402
@@ -30,7 +30,7 @@ def write_report(result: dict[str, Any], path: str) -> None:
             f'<p class="quiet">{escaped(origin(shown))}</p>\n</header>\n'
             '<div id="report"><noscript><p>The plots and tables need JavaScript.</p></noscript></div>')
     overloaded = Overload(shown.pop("cpu_waits")).spans(shown["seconds"])
-    faults = [fault | {"had_effect": had_effect(fault, shown)} for fault in shown["faults"]]
+    faults = [fault | {"had_effect": had_effect(fault, has_workloads(shown))} for fault in shown["faults"]]
     data = shown | {"faults": faults, "clients": load_rows(shown), "leaders": leader_spans(shown), "overloaded": overloaded}
     write_page(path, f"{shown['verdict']}: {shown['title']}", shown["verdict"], body, SCRIPTS, data)
 

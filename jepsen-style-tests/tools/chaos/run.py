@@ -10,7 +10,7 @@ from cluster import Binary, Member
 
 from chaos.load import ZOOKEEPER, LOOK_EVERY_S, Load, compared
 from chaos.display import Display
-from chaos.evidence import reached_by
+from chaos.headline import had_effect
 from chaos.history import History
 from chaos.leaders import LeaderWatch
 from chaos.nemesis import Nemesis
@@ -135,7 +135,7 @@ class Run:
         judged = {one["workload"] for one in verdicts}
         # A run cannot pass if a workload has no verdict, if none of its faults had an effect, or if it stopped early.
         self._history.is_conclusive = not (judged < set(self._plan.workloads) or self._stopped_s is not None
-                                           or bool(self._schedule.faults) > any(map(reached_by, self._nemesis.records)))
+                                           or bool(self._schedule.faults) > any(had_effect(fault, bool(verdicts)) for fault in self._nemesis.records))
         if verdict == "PASS" and not self._history.is_conclusive:
             verdict = "INVALID"
         length = text_of(self._schedule.seconds) + ("" if self._stopped_s is None else f", stopped after {self._stopped_s:.0f} s")

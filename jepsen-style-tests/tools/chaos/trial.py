@@ -20,7 +20,8 @@ from cluster import HANG_LIMIT_S, Binary, Cluster, Member, MemberFailed
 from cluster.programs import find_beside
 
 from chaos.display import Display
-from chaos.evidence import Outcome, reached_by
+from chaos.evidence import Outcome
+from chaos.headline import had_effect
 from chaos.history import History
 from chaos.kinds import KINDS
 from chaos.leaders import EVERY_S, LeaderWatch
@@ -212,7 +213,7 @@ class Trial:
                 self._copies.clear()
             first = len(self._checks)
             self._checks += service.judge(nemesis.records)
-            if (faults := nemesis.records[earlier:]) and not any(map(reached_by, faults)):
+            if (faults := nemesis.records[earlier:]) and not any(had_effect(fault, bool(self._load or self._verdicts)) for fault in faults):
                 self.add(Outcome("INVALID", "no fault had an effect", len(faults), "faults").to_dict("faults reach the service"))
             self._service_summary = service.summary
             self._history.add_service(service.evidence, first, {"programs": dict(programs), "properties": list(properties)})

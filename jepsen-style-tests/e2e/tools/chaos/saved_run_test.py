@@ -27,7 +27,7 @@ def run(trial):
 '''
 YAML_SCENARIO = """
 programs:
-  idle: {command: [sleep, "600"]}
+  idle: {command: [sleep, "600"], ready: {run: "true"}}
 properties:
 - no-lost-update: {key: count}
 - command: {run: ["true"]}
