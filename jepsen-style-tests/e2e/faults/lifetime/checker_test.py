@@ -1,9 +1,12 @@
 """The checkers of the scenario `lifetime` accept valid histories, and find each anomaly."""
 
 import math
+import time
 import unittest
+from unittest import mock
 
 from e2e.faults.lifetime.checker import Operation, Rollback, check_growth, check_growth_with_gaps, check_ledger, check_queue, check_tokens
+from e2e.faults.lifetime.users.zookeeper import ZooKeeperClients
 
 RECOVERY = Rollback(kept_until_s=15, stopped_s=35)
 RESTORE = Rollback(kept_until_s=15, stopped_s=35, undone_from_s=25)
@@ -51,6 +54,14 @@ class QueueTest(unittest.TestCase):
         self.assertEqual(self.verdict(20, ["k"], [22]), "PASS")
         self.assertEqual(self.verdict(20, [], []), "FAIL")
         self.assertEqual(self.verdict(100, [], []), "PASS")  # after the last look at the queue
+
+    def test_output_that_arrives_during_the_check_loses_no_item(self):
+        programs = [mock.Mock(), mock.Mock()]
+        outputs = ((["added a 0 1", "saw a 1 2", "empty - 3 4"], ["saw b 7 8", "empty - 7 9"]), (["empty - 4 5", "added b 5 6"], ["empty - 10 11"]))
+        for program, (early, late) in zip(programs, outputs, strict=True):
+            type(program).lines = mock.PropertyMock(side_effect=[list(enumerate(early)), list(enumerate(early + late))])
+        outcomes = ZooKeeperClients.check(mock.Mock(programs=programs, clock=time.monotonic), ())
+        self.assertEqual(outcomes["zookeeper: each item of a queue is taken once"].verdict, "PASS")
 
     def test_an_item_is_taken_once(self):
         self.assertEqual(self.verdict(10, ["k"], [22, 40]), "FAIL")

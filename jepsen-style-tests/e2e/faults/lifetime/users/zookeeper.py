@@ -25,12 +25,13 @@ class ZooKeeperClients(User):
 
     def check(self, rollbacks: Sequence[Rollback]) -> Mapping[str, Outcome]:
         origin_s, events = time.monotonic() - self.clock(), collections.defaultdict(list)
-        for program in self.programs:
-            for event, subject, called, returned in (text.split() for _, text in program.lines):
-                key, number = (program.name, int(subject)) if event == "fenced" else (subject, 0)
+        outputs = {program.name: program.lines for program in self.programs}  # read once, because the clients keep running
+        for name, lines in outputs.items():
+            for event, subject, called, returned in (text.split() for _, text in lines):
+                key, number = (name, int(subject)) if event == "fenced" else (subject, 0)
                 events[event].append(Operation(key, number, float(called) - origin_s, float(returned) - origin_s))
         # The other client's last lines may not have been read yet.
-        empty_s = min(max((float(text.split()[2]) for _, text in program.lines if text.startswith("empty")), default=0) for program in self.programs)
+        empty_s = min(max((float(text.split()[2]) for _, text in lines if text.startswith("empty")), default=0) for lines in outputs.values())
         return {"zookeeper: the tokens of a lock only rise": check_tokens(events["fenced"]),
                 "zookeeper: each item of a queue is taken once": check_queue(
                     events["added"], {one.key for one in events["saw"]}, events["took"], empty_s - origin_s, rollbacks)}
