@@ -342,6 +342,12 @@ constexpr Story kStories[] = {
      "unit test: jepsen-style-tests/simulator/tests/config_seeded_bugs_test.cc"},
     {kStageWithoutEvidence, "a rollout advances although no instance has tried the change",
      "unit test: jepsen-style-tests/simulator/tests/config_seeded_bugs_test.cc"},
+    {kUnaffectedIsEvidence, "an instance whose value does not change is evidence for a rollout",
+     "unit test: jepsen-style-tests/simulator/tests/rollout_evidence_test.cc"},
+    {kStageWithoutLastCheck, "a stage advances without a health check at its end",
+     "unit test: jepsen-style-tests/simulator/tests/rollout_evidence_test.cc"},
+    {kStoppedRolloutUnguarded, "failures do not abandon a rollout that has stopped for evidence",
+     "unit test: jepsen-style-tests/simulator/tests/cluster_rollout_test.cc"},
     // ---- Users and permissions. ----
     {kJudgedOnArrivalOnly, "a write is judged by the member that was asked, and not when applied",
      "permission-rules"},

@@ -204,6 +204,9 @@
   BUG(kStageOutlivesItsBase, 174)       \
   BUG(kConductorForgets, 175)           \
   BUG(kStageWithoutEvidence, 176)       \
+  BUG(kUnaffectedIsEvidence, 177)       \
+  BUG(kStageWithoutLastCheck, 178)      \
+  BUG(kStoppedRolloutUnguarded, 179)    \
   /* Users and permissions. */          \
   BUG(kJudgedOnArrivalOnly, 180)        \
   BUG(kOldRightsKept, 181)              \
