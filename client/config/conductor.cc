@@ -50,8 +50,10 @@ class ClientAlert final : public ControllerHost::ChangeAlert {
 
 class ClientHost final : public ControllerHost {
  public:
-  ClientHost(Core* core, std::string name)
-      : core_(core), name_(std::move(name)), backend_(core, core::kRepeatedCall) {}
+  ClientHost(Core* core, core::RunAside aside, std::string name)
+      : core_(core),
+        name_(std::move(name)),
+        backend_(core, core::kRepeatedCall, std::move(aside)) {}
 
   Executor& lane() override { return core_->lane(); }
   Backend& backend() override { return backend_; }
@@ -137,13 +139,13 @@ Co<absl::StatusOr<std::int64_t>> Select(Core& core, std::string name, std::int64
 
 }  // namespace
 
-Co<absl::StatusOr<std::string>> Conduct(Core& core, std::string name,
+Co<absl::StatusOr<std::string>> Conduct(Core& core, core::RunAside aside, std::string name,
                                         std::shared_ptr<const ConfigRolloutOptions> options) {
   if (absl::Status status = CheckName(name); !status.ok()) co_return status;
   Co<absl::StatusOr<std::int64_t>> select = Select(core, name, options->version, options->force);
   const absl::StatusOr<std::int64_t> version = co_await select;
   if (!version.ok()) co_return version.status();
-  ClientHost host(&core, name);
+  ClientHost host(&core, std::move(aside), name);
   Co<absl::StatusOr<std::string>> run = RunController(host, name, *version, std::move(options));
   absl::StatusOr<std::string> outcome = co_await run;
   if (!outcome.ok() && host.WasRestored()) {

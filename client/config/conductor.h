@@ -6,13 +6,14 @@
 #include <string>
 
 #include "absl/status/statusor.h"
+#include "client/core/aside.h"
 #include "client/core/core.h"
 #include "conclave/config_store.h"
 
 namespace conclave::config {
 
 // Works as ConfigStore::RunRollout does. The functions in `options` run as callbacks.
-Co<absl::StatusOr<std::string>> Conduct(core::Core& core, std::string name,
+Co<absl::StatusOr<std::string>> Conduct(core::Core& core, core::RunAside aside, std::string name,
                                         std::shared_ptr<const ConfigRolloutOptions> options);
 
 }  // namespace conclave::config

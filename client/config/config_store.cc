@@ -164,7 +164,9 @@ Future<std::string> ConfigStore::RunRollout(std::string_view name,
                                             ConfigRolloutOptions options) const {
   return client_.runtime()->Run<std::string>(
       [name = std::string(name), options = client_.runtime()->Keep(std::move(options))](
-          Core& core) { return config::Conduct(core, name, options); });
+          Core& core, internal::PendingBase::Impl* pending) {
+        return config::Conduct(core, core::AsideFor(pending), name, options);
+      });
 }
 
 }  // namespace conclave

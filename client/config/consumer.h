@@ -7,15 +7,16 @@
 #include <string>
 
 #include "absl/status/statusor.h"
+#include "client/config/service_health.h"
 #include "client/documents/texts.h"
 #include "conclave/config.h"
 #include "nlohmann/json.hpp"
 
 namespace conclave::config {
 
-// The reader calls these functions one at a time. Except for OnOpen they do not run on the I/O
-// thread, so they may block. It retries a failed Accept or Activate with backoff. Cancelled means
-// that the process is about to exit, and is not reported to the store.
+// The reader calls these functions one at a time. Except for OnOpen and health_policy they do not
+// run on the I/O thread, so they may block. It retries a failed Accept or Activate with backoff.
+// Cancelled means that the process is about to exit, and is not reported to the store.
 class Consumer {
  public:
   virtual ~Consumer() = default;
@@ -26,9 +27,12 @@ class Consumer {
   // Returns the reader's next value for valid texts, or the reason to report them as `rejected`.
   virtual absl::StatusOr<std::shared_ptr<const void>> Accept(const Texts& texts,
                                                              const nlohmann::json& value) = 0;
-  // Puts the reader's value into effect. The reader reports `trying` until this returns, then
-  // `applied` or `failing`.
+  // Puts the reader's value into effect. The reader reports `trying` until this returns and a
+  // health check passes.
   virtual absl::Status Activate(const void* value) = 0;
+  // Checks the service after each activation, at intervals, and at the end of a rollout's stage.
+  virtual absl::Status CheckHealth() = 0;
+  virtual HealthPolicy health_policy() const = 0;
   // Called when the store's version is rejected, for any cause, or the reason changes.
   virtual void OnRejected(const std::string& reason) = 0;
   // Called when the store cannot be read, or the error changes. `was_read` is true if an earlier

@@ -185,14 +185,19 @@ void Reader::State::SetTouch(bool now_in_touch, std::string trouble) {
   shown.trouble = std::move(trouble);
 }
 
-void Reader::State::Report(std::int64_t version, std::string_view what, std::string reason) {
+void Reader::State::Report(std::int64_t version, std::string_view what, std::string reason,
+                           bool unhealthy_before) {
   if (presence == Presence::kObserver) return;
+  // Without a consumer, the answer shows that the process is alive.
+  const auto checked = consumer != nullptr && requested_check ? passed_check : requested_check;
   reporter->Report(ToJson(InstanceReport{{.version = version,
                                           .state = std::string(what),
                                           .reason = std::move(reason),
                                           .labels = instance.labels},
                                          request.layers,
-                                         name_shared}));
+                                         name_shared,
+                                         checked,
+                                         unhealthy_before}));
 }
 
 std::unique_ptr<Reporter> Reader::State::MakeReporter() {
@@ -226,9 +231,14 @@ void Reader::State::ReportOutcome() {
   if (!judged.has_value() || trying) return;
   if (!rejection.empty()) return Report(judged->version, "rejected", rejection);
   if (failing.has_value()) return Report(judged->version, "failing", failing->reason);
-  if (consumer != nullptr && activation.value != Value()) return Report(judged->version, "trying");
-  if (activation.status.ok()) return Report(judged->version, "applied", note);
-  Report(judged->version, "failing", std::string(activation.status.message()));
+  if (consumer == nullptr) return Report(judged->version, "applied");
+  if (activation.value != Value()) return Report(judged->version, "trying");
+  if (!activation.status.ok()) {
+    return Report(judged->version, "failing", std::string(activation.status.message()),
+                  health.is_down());
+  }
+  Report(judged->version, health.state(), health.reason().empty() ? note : health.reason(),
+         health.state() == "failing" && health.unhealthy_before());
 }
 
 void Reader::State::SetNote(const std::weak_ptr<State>& weak, std::string note) {
@@ -282,22 +292,43 @@ Co<void> Reader::State::Use(std::shared_ptr<State> state, Texts texts) {
   if (self.activation.value != self.Value()) self.new_value.Set();
 }
 
+Co<void> Reader::State::Check(std::shared_ptr<State> state) {
+  State& self = *state;
+  const Instant began = self.core.lane().Now();
+  const std::optional<std::int64_t> requested = self.requested_check;
+  Co<absl::Status> check =
+      core::Aside<absl::Status>(self.core, core::AsideAsCallback(self.core),
+                                [state] { return state->Step(&State::CheckHealth); });
+  const absl::Status result = co_await check;
+  // A service that watches its file may already have the next value.
+  if (absl::IsCancelled(result) || self.activation.value != self.Value()) co_return;
+  self.health.OnCheck(result, began, requested.has_value());
+  if (result.ok()) self.passed_check = requested.value_or(0);
+}
+
 Co<void> Reader::State::KeepActive(std::shared_ptr<State> state) {
   State& self = *state;
   Duration pause = kRetryFirst;
   while (true) {
     const bool failed = !self.activation.status.ok();
-    co_await self.new_value.Wait(failed ? pause : Duration::max());
+    co_await self.new_value.Wait(failed ? pause : self.health.interval());
     const std::shared_ptr<const void> now = self.Value();
+    if (now == nullptr) continue;
     const bool same = now == self.activation.value;
-    if (same && !failed) continue;
-    pause = same ? std::min(2 * pause, kRetryMax) : kRetryFirst;
-    Co<Activation> activate =
-        core::Aside<Activation>(self.core, core::AsideAsCallback(self.core),
-                                [state] { return state->Step(&State::Activate); });
-    Activation done = co_await activate;
-    if (absl::IsCancelled(done.status)) co_return;
-    self.activation = std::move(done);
+    if (!same || failed) {
+      pause = same ? std::min(2 * pause, kRetryMax) : kRetryFirst;
+      Co<Activation> activate =
+          core::Aside<Activation>(self.core, core::AsideAsCallback(self.core),
+                                  [state] { return state->Step(&State::Activate); });
+      Activation done = co_await activate;
+      if (absl::IsCancelled(done.status)) co_return;
+      self.activation = std::move(done);
+      self.health.OnLoad(self.core.lane().Now());
+    }
+    if (self.activation.status.ok()) {
+      Co<void> check = Check(state);
+      co_await check;
+    }
     self.ReportOutcome();
   }
 }
@@ -306,6 +337,10 @@ Co<bool> Reader::State::Take(std::shared_ptr<State> state, Reading reading) {
   State& self = *state;
   if (self.presence == Presence::kObserver) reading.stage.reset();
   std::optional<Texts> texts = TextsFor(self.instance, self.request.layers, reading);
+  const auto earlier_check = std::exchange(self.requested_check, std::nullopt);
+  if (texts.has_value() && texts->staged) self.requested_check = StageUnderWay(reading)->check;
+  const bool check_is_due = self.requested_check > 0 && self.requested_check != earlier_check;
+  if (check_is_due) self.new_value.Set();
   bool reported = true;
   if (texts.has_value() && texts->staged &&
       !(self.judged.has_value() && SameVersion(*self.judged, *texts))) {
@@ -317,6 +352,7 @@ Co<bool> Reader::State::Take(std::shared_ptr<State> state, Reading reading) {
     reported = co_await report;
     if (!reported) {
       reading.stage.reset();
+      self.requested_check.reset();
       texts = TextsFor(self.instance, self.request.layers, reading);
     }
   }
@@ -328,7 +364,7 @@ Co<bool> Reader::State::Take(std::shared_ptr<State> state, Reading reading) {
              self.MayAcceptLater()) {
     Co<void> use = Use(state, *std::move(texts));
     co_await use;
-  } else if (std::exchange(self.trying, false)) {
+  } else if (std::exchange(self.trying, false) || check_is_due) {
     self.ReportOutcome();
   }
   co_return reported;

@@ -33,7 +33,8 @@ struct Reader::State {
              core.key_namespace().prefix()),
         changed(&core.lane()),
         settled(&core.lane()),
-        new_value(&core.lane()) {}
+        new_value(&core.lane()),
+        health(consumer != nullptr ? consumer->health_policy() : HealthPolicy()) {}
 
   core::Core& core;
   const internal::ConfigRequest request;
@@ -67,13 +68,17 @@ struct Reader::State {
     absl::Status status;
   };
   Activation Activate(const Texts&);
+  absl::Status CheckHealth(const Texts&) { return consumer->CheckHealth(); }
 
   // ---- Lane. ----
 
   core::RunAside run_aside;
   core::Signal changed;
-  core::Signal settled;  // Open may look again
-  core::Signal new_value;
+  core::Signal settled;    // Open may look again
+  core::Signal new_value;  // also set when a check is requested
+  ServiceHealth health;
+  std::optional<std::int64_t> requested_check;  // Stage::check, while the instance is in a stage
+  std::int64_t passed_check = 0;
   bool answered = false;
   absl::Status read_error;  // of the last read
   Activation activation;    // the last one
@@ -95,8 +100,9 @@ struct Reader::State {
   std::optional<Failing> failing;  // from ReportFailing, until another version is in use
 
   static Co<void> Follow(std::shared_ptr<State> state);
-  // Has the consumer put each new value into effect, also while no server answers.
+  // Has the consumer put each new value into effect and check it, also while no server answers.
   static Co<void> KeepActive(std::shared_ptr<State> state);
+  static Co<void> Check(std::shared_ptr<State> state);
   // False: there is a staged text that should be tried again later.
   static Co<bool> Take(std::shared_ptr<State> state, Reading reading);
   static Co<void> Use(std::shared_ptr<State> state, Texts texts);
@@ -106,7 +112,8 @@ struct Reader::State {
   static Co<void> End(std::shared_ptr<State> state, core::RunAside run);
   static Co<absl::Status> Leave(std::shared_ptr<State> state, core::RunAside run, Duration longest);
   static Co<void> LeaveSoon(std::shared_ptr<State> state);
-  void Report(std::int64_t version, std::string_view what, std::string reason = "");
+  void Report(std::int64_t version, std::string_view what, std::string reason = "",
+              bool unhealthy_before = false);
   bool IsInUse(const Failing& report) const;
   // Reports what became of `judged`.
   void ReportOutcome();

@@ -34,6 +34,7 @@ Reporter::~Reporter() {
 }
 
 void Reporter::Report(std::string text) {
+  if (text == state_->text) return;
   state_->text = std::move(text);
   ++state_->number;
   state_->changed.Set();

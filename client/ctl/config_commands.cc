@@ -327,6 +327,8 @@ std::vector<CommandEntry> ConfigCommands() {
        MakeConfigWatch},
       {"config render", "[name] --to <file>", "Keeps files up to date and reloads their service",
        MakeConfigRender},
+      {"config reader", "<name>", "Reads for its parent process, over a line protocol",
+       MakeConfigReader},
       {"config schema", "<name> [file]", "Prints or sets the JSON Schema of a configuration",
        MakeConfigSchema},
       {"config resume", "<name>", "Continues a rollout that has stopped", MakeConfigResume},

@@ -115,6 +115,7 @@ int RunCommandLine(const std::vector<std::string>& arguments) {
   for (const std::string_view supervisor : {"elect", "lock", "candidate"}) {
     if (GroupOf(chosen.command->name) == supervisor) TolerateStalledLog();
   }
+  if (chosen.command->name == "config reader") TolerateStalledLog();
   const std::unique_ptr<Command> command = chosen.command->make();
   CLI::App app(std::string(chosen.command->summary),
                "conclavectl " + std::string(chosen.command->name));

@@ -82,6 +82,7 @@ std::string ToJson(const Stage& stage) {
   if (!stage.id.empty()) object["id"] = stage.id;
   if (!stage.note.empty()) object["note"] = stage.note;
   if (!stage.stopped.empty()) object["stopped"] = stage.stopped;
+  if (stage.check != 0) object["check"] = stage.check;
   return JsonText(object);
 }
 
@@ -91,6 +92,8 @@ std::string ToJson(const InstanceReport& report) {
   if (!report.labels.empty()) object["labels"] = report.labels;
   if (report.layers.has_value()) object["layers"] = *report.layers;
   if (report.shared_name) object["shared_name"] = true;
+  if (report.checked.has_value()) object["checked"] = *report.checked;
+  if (report.unhealthy_before) object["unhealthy_before"] = true;
   return JsonText(object);
 }
 
@@ -128,7 +131,8 @@ absl::StatusOr<Stage> ParseStage(std::string_view text) {
                  object.value("include", std::set<std::string>()),
                  object.value("id", ""),
                  object.value("note", ""),
-                 object.value("stopped", "")};
+                 object.value("stopped", ""),
+                 RecordNumber<std::int64_t>(object.value("check", json(0)))};
   });
 }
 
@@ -140,6 +144,8 @@ absl::StatusOr<InstanceReport> ParseInstance(std::string_view text) {
                            .labels = object.value("labels", ConfigLabels())}};
     if (object.contains("layers")) report.layers = object["layers"].get<std::vector<std::string>>();
     report.shared_name = object.value("shared_name", false);
+    if (object.contains("checked")) report.checked = RecordNumber<std::int64_t>(object["checked"]);
+    report.unhealthy_before = object.value("unhealthy_before", false);
     return report;
   });
 }

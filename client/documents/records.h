@@ -22,6 +22,8 @@ struct Stage : ConfigStage {
   std::string id = {};       // as in ConfigLogEntry
   std::string note = {};     // why the stage has more than its share of the instances
   std::string stopped = {};  // why the rollout has stopped; the cluster does not advance it then
+  // A new number asks the instances of the stage for a health check. 0 until the bake time ends.
+  std::int64_t check = 0;
 
   friend bool operator==(const Stage&, const Stage&) = default;
 };
@@ -32,6 +34,10 @@ struct InstanceReport : ConfigInstance {
   // report none, and ignore Stage::include.
   std::optional<std::vector<std::string>> layers = {};
   bool shared_name = false;  // the reader has found another live process with its name
+  // With a staged version: the last Stage::check that the instance has passed, or 0. Readers of
+  // earlier releases report none.
+  std::optional<std::int64_t> checked = {};
+  bool unhealthy_before = false;  // it is `failing`, but was not healthy with its previous version
 
   friend bool operator==(const InstanceReport&, const InstanceReport&) = default;
 };

@@ -108,6 +108,16 @@ class ConfigRules {
     if (std::ranges::none_of(history_.observations, &ConfigObservation::at_rest)) return;
     const mvccpb::KeyValue* const record =
         versions_.Get("conclave.rollout/" + stage_, last_revision_);
+    const mvccpb::KeyValue* const stage = versions_.Get(stage_, last_revision_);
+    if (stage != nullptr &&
+        ParseOrNull(stage->value()).value("stopped", "").starts_with("the rollout of")) {
+      const bool had_record =
+          versions_.Get("conclave.rollout/" + stage_, stage->mod_revision() - 1) != nullptr;
+      if (had_record && record == nullptr) {
+        report_.Fail("config-unguarded", "no failure can abandon " + stage->value(), {});
+      }
+      return;
+    }
     if (record == nullptr) return;
     report_.Fail(
         "config-stuck",
@@ -154,23 +164,18 @@ class ConfigRules {
         {proof});
   }
 
-  // Returns the documents and layers of the readers that reported `version` as applied between the
-  // two revisions.
-  std::set<std::string> AppliedTexts(const json& version, int64_t first, int64_t last) const {
-    std::set<std::string> keys;
+  // Returns the reports of `version` as applied between the two revisions.
+  std::vector<json> AppliedReports(const json& version, int64_t first, int64_t last) const {
+    std::vector<json> reports;
     for (int64_t revision = first; revision <= last; ++revision) {
       for (const KvEvent& event : log_.At(revision)) {
         if (event.is_delete || !event.key.starts_with("config.seen/" + history_.name + "@"))
           continue;
         json report = ParseOrNull(event.value);
-        if (report["version"] != version || report["state"] != "applied") continue;
-        keys.insert(document_);
-        for (const json& layer : report["layers"]) {
-          keys.insert(document_ + "@" + layer.get<std::string>());
-        }
+        if (report["version"] == version && report["state"] == "applied") reports.push_back(report);
       }
     }
-    return keys;
+    return reports;
   }
 
   // If the change completes a rollout, each text that it changes must have been applied before.
@@ -180,8 +185,16 @@ class ConfigRules {
     json stage = ParseOrNull(pair->value());
     const bool completes = Text("config.log/" + history_.name, revision) == stage["version"].dump();
     if (!completes || stage["force"] == true) return;
-    const std::set<std::string> applied =
-        AppliedTexts(stage["version"], pair->create_revision(), revision);
+    std::set<std::string> applied;
+    bool affected = false;
+    bool checked = false;
+    for (json& report : AppliedReports(stage["version"], pair->create_revision(), revision)) {
+      const std::string layer =
+          report["layers"].empty() ? "" : report["layers"][0].get<std::string>();  // one at most
+      applied.insert({document_, document_ + "@" + layer});
+      affected |= ValueInForce(layer, revision - 1) != ValueInForce(layer, revision);
+      checked |= !report.contains("checked") || report["checked"] == stage["check"];
+    }
     for (const KvEvent& event : log_.At(revision)) {
       if (event.key != document_ && !event.key.starts_with(document_ + "@")) continue;
       if (Text(event.key, revision - 1) == event.value || applied.contains(event.key)) continue;
@@ -191,6 +204,9 @@ class ConfigRules {
                       event.key, revision, stage["version"].dump()),
           {});
     }
+    const std::string completed = fmt::format("a rollout completed at {}, but ", revision);
+    if (!affected) report_.Fail("config-unaffected", completed + "changed no tried value", {});
+    if (!checked) report_.Fail("config-unchecked", completed + "had no last check", {});
   }
 
   const ConfigHistory& history_;

@@ -51,10 +51,13 @@ struct ConfigRulesOptions {
 //   config-torn         a value that document, layer or stage of its revision do not make
 //   config-bad          a value that its schema forbids
 //   config-stuck        at rest, the cluster has neither ended nor stopped a rollout that it got
+//   config-unguarded    at rest, the cluster has left a rollout that stopped for lack of evidence
 //   config-late         at rest, a service has neither the last good value nor a right to refuse it
 //   config-lost-publish an acknowledged publish without a rollout never changed the document
 //   config-lost-change  a publish went over a change that its author had not seen
 //   config-untried      an unforced rollout put a text in force that no reader had applied
+//   config-unaffected   likewise, but none of the readers that applied it got another value
+//   config-unchecked    likewise, but no reader passed a check at the end of the last stage
 Report CheckConfigs(const ConfigHistory& history, const EventLog& log,
                     const ConfigRulesOptions& options = {});
 

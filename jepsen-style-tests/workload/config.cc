@@ -280,6 +280,11 @@ Co<bool> ConfigWorkload::AwaitClusterRollout(Session& session) {
   for (int seconds = 0; seconds < kClusterRolloutSecondsMax; ++seconds) {
     const auto record = co_await session.Get("conclave.rollout/config.stage/" + name_);
     if (record.ok() && record.response.kvs().empty()) co_return true;
+    const auto stage = co_await session.Get("config.stage/" + name_);
+    if (stage.ok() && !stage.response.kvs().empty() &&
+        json::parse(stage.response.kvs(0).value()).contains("stopped")) {
+      co_return true;
+    }
     co_await session.Sleep(Seconds(1));
   }
   co_return false;

@@ -18,6 +18,7 @@ std::unique_ptr<Command> MakeConfigEdit();     // edit.cc
 std::unique_ptr<Command> MakeConfigPublish();  // publish.cc
 std::unique_ptr<Command> MakeConfigConduct();  // rollout.cc
 std::unique_ptr<Command> MakeConfigResume();
+std::unique_ptr<Command> MakeConfigReader();  // service_reader.cc
 std::unique_ptr<Command> MakeConfigRender();  // render.cc
 std::unique_ptr<Command> MakeConfigSchema();  // schema.cc
 std::unique_ptr<Command> MakeConfigSet();     // set.cc

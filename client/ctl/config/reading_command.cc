@@ -5,6 +5,8 @@
 #include <sys/eventfd.h>
 
 #include <array>
+#include <atomic>
+#include <cstdlib>
 #include <functional>
 #include <mutex>
 #include <utility>
@@ -21,6 +23,7 @@
 #include "client/ctl/render/run_command.h"
 #include "client/ctl/terminal_text.h"
 #include "client/ctl/wait.h"
+#include "client/documents/schema/secrets.h"
 
 namespace conclave::ctl {
 namespace {
@@ -51,6 +54,11 @@ std::string PlainTrouble(const std::string& trouble) {
   return absl::StrJoin(lines, "\n");
 }
 
+std::string WhyUnavailable(const ConfigState& state) {
+  if (state.refused) return state.refused->reason;
+  return state.trouble.empty() ? "no server answered in time" : PlainTrouble(state.trouble);
+}
+
 void WarnLines(std::string_view text) { PrintError("Warning: {}\n", VisibleLines(text)); }
 
 }  // namespace
@@ -59,22 +67,34 @@ void WarnLines(std::string_view text) { PrintError("Warning: {}\n", VisibleLines
 class ReadingCommand::Adapter : public config::Consumer {
  public:
   Adapter(ReadingCommand* command, const Signals* signals, bool once)
-      : command_(command), signals_(signals), once_(once) {}
+      : command_(command),
+        signals_(signals),
+        once_(once),
+        policy_{*command->health_.interval, *command->health_.start_period,
+                command->health_.retries} {}
 
   void OnOpen(std::function<void(std::string)> set_note) override {
     set_note_ = std::move(set_note);
   }
   // Only for the thread of Follow, once the reader is open.
   void SetNote(const std::string& note) {
-    if (std::exchange(note_, note) != note) set_note_(note);
+    if (std::exchange(note_, note) != note) set_note_(ForReport(note));
   }
 
   absl::StatusOr<std::shared_ptr<const void>> Accept(const config::Texts& texts,
                                                      const nlohmann::json& value) override {
     const std::lock_guard lock(mutex_);
     if (IsOver()) return absl::CancelledError("interrupted");
+    const config::Secrets secrets(texts.schema);
+    // This stays set, because a check or a reload may also quote the previous file.
+    if (!once_ && !secrets.empty()) has_secrets_ = true;
     absl::StatusOr<std::string> prepared = command_->Prepare(texts, value, *signals_);
-    if (!prepared.ok()) return prepared.status();
+    const bool is_new = std::exchange(rejection_, prepared.status()) != prepared.status();
+    if (!prepared.ok()) {
+      const absl::Status masked(rejection_.code(),
+                                secrets.MaskCopies(std::string(rejection_.message()), value));
+      return Reportable(masked, /*log=*/is_new && has_secrets_);  // or else OnRejected logs it all
+    }
     return std::make_shared<const std::string>(*std::move(prepared));
   }
 
@@ -82,14 +102,23 @@ class ReadingCommand::Adapter : public config::Consumer {
     const std::lock_guard lock(mutex_);
     if (once_ || IsOver()) return absl::CancelledError("interrupted");
     try {
-      absl::Status status = command_->Apply(*static_cast<const std::string*>(value), *signals_);
-      if (!status.ok() && !absl::IsCancelled(status)) WarnLines(std::string(status.message()));
-      return status;
+      return Reportable(command_->Apply(*static_cast<const std::string*>(value), *signals_),
+                        /*log=*/true);
     } catch (const Failure& failure) {
       Fail(failure);
       return absl::CancelledError(failure.what());
     }
   }
+
+  absl::Status CheckHealth() override {
+    const std::lock_guard lock(mutex_);
+    if (IsOver()) return absl::CancelledError("interrupted");
+    const absl::Status status = command_->CheckHealth(*signals_);
+    const bool passed_before = std::exchange(check_passed_, status.ok());
+    if (status.ok() && !passed_before) PrintNotice("the health check passes");
+    return Reportable(status, /*log=*/passed_before);
+  }
+  config::HealthPolicy health_policy() const override { return policy_; }
 
   void OnRejected(const std::string& reason) override {
     if (!once_) WarnLines("refused: " + reason);
@@ -111,6 +140,18 @@ class ReadingCommand::Adapter : public config::Consumer {
 
  private:
   bool IsOver() const { return command_ == nullptr || failure_ || IsInterrupted(*signals_); }
+  // Errors have the form "what failed: details". Programs quote parts of a secret, which no mask
+  // can find, so the details stay out of the store.
+  std::string ForReport(const std::string& error) const {
+    const std::size_t details = error.find(": ");
+    if (!has_secrets_ || details == std::string::npos) return error;
+    return error.substr(0, details) + " (the details may quote a secret; see the instance's log)";
+  }
+  absl::Status Reportable(const absl::Status& status, bool log) const {
+    if (status.ok() || absl::IsCancelled(status)) return status;
+    if (log) WarnLines(std::string(status.message()));
+    return {status.code(), ForReport(std::string(status.message()))};
+  }
   void Fail(const Failure& failure) {
     failure_ = failure;
     eventfd_write(failed_.get(), 1);
@@ -120,6 +161,10 @@ class ReadingCommand::Adapter : public config::Consumer {
   ReadingCommand* command_;
   const Signals* const signals_;
   const bool once_;
+  const config::HealthPolicy policy_;
+  std::atomic<bool> has_secrets_ = false;
+  absl::Status rejection_;  // by the last call of Prepare
+  bool check_passed_ = true;
   std::optional<Failure> failure_;
   std::function<void(std::string)> set_note_;
   std::string note_;
@@ -133,8 +178,18 @@ void ReadingCommand::AddFlags(Flags& flags) {
   flags.Text("--cache-dir", cache_dir_,
              "keep the last good version here, to start without servers");
   flags.Seconds("--exec-timeout", exec_timeout_,
-                "time limit of each command; 0: none; default: 30s for render, none for watch");
+                "time limit of each command; 0: none; default: 30s, but none for watch");
+  flags.Texts("--health-check", health_.commands,
+              "report `failing` when this shell command keeps failing");
+  flags.Seconds("--health-interval", health_.interval,
+                "time between checks, and the time limit of each");
+  flags.Number("--health-retries", health_.retries,
+               "failed checks after which the service is failing");
+  flags.Seconds("--health-start-period", health_.start_period,
+                "ignore failures for this time after a reload, until the first success");
 }
+
+void ReadingCommand::ExitWithConsumer() { std::_Exit(kIo); }
 
 const std::optional<std::chrono::nanoseconds>& ReadingCommand::exec_timeout() const {
   if (exec_timeout_ && exec_timeout_->count() < 0) {
@@ -180,6 +235,7 @@ int ReadingCommand::Follow(Tool& tool, const std::string& name, Mode mode, const
     if (!once && state.refused && SaysNotStored(state.refused->reason, name)) {
       Warn(fmt::format("waiting for the document {}{}", name, NameSuggestion(tool.client(), name)));
     }
+    if (state.source == ConfigSource::kFallback) OnUnavailable(WhyUnavailable(state));
   }
   for (std::string warned; reader && !once;) {
     const std::string trouble = reader->state().trouble;
@@ -191,7 +247,9 @@ int ReadingCommand::Follow(Tool& tool, const std::string& name, Mode mode, const
     poll(events.data(), events.size(), static_cast<int>(pause.longest.count()));
     if (events[0].revents != 0 || events[1].revents != 0) break;
   }
-  if (const std::optional<Failure> failure = adapter->Close()) throw Failure(*failure);
+  const std::optional<Failure> failure = adapter->Close();
+  BeforeLeaving();
+  if (failure) throw Failure(*failure);
   if (!once) return kDone;
   if (!reader || IsInterrupted(signals)) throw Failure(kInterrupted, "interrupted");
   return ApplyOnce(*reader, name, signals);
@@ -209,10 +267,8 @@ int ReadingCommand::ApplyOnce(const internal::ConfigHandle& reader, const std::s
                   std::string(applied.message()));
   }
   if (unreachable) {
-    throw Failure(kBadConnection,
-                  fmt::format("cannot read {}, and no cached version is usable: {}", name,
-                              state.trouble.empty() ? "no server answered in time"
-                                                    : PlainTrouble(state.trouble)));
+    throw Failure(kBadConnection, fmt::format("cannot read {}, and no cached version is usable: {}",
+                                              name, WhyUnavailable(state)));
   }
   if (state.refused) throw Failure(kInvalidInput, state.refused->reason);
   return kDone;

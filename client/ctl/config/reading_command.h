@@ -1,5 +1,5 @@
-// The base of `config render` and `config watch`, which follow a configuration with the library's
-// reader. Prepare and Apply run on the client's callback thread, one at a time.
+// The base of `config render`, `watch` and `reader`, which follow a configuration with the
+// library's reader. Prepare, Apply and CheckHealth run on the callback thread, one at a time.
 #pragma once
 
 #include <chrono>
@@ -8,6 +8,7 @@
 
 #include "absl/status/statusor.h"
 #include "client/ctl/command.h"
+#include "client/ctl/elect/health_check.h"
 #include "client/ctl/guard/signals.h"
 #include "client/documents/texts.h"
 #include "conclave/config.h"
@@ -38,6 +39,16 @@ class ReadingCommand : public Command {
   // `prepared` is empty if the command starts without a usable version.
   virtual absl::Status Apply(const std::string& prepared, const Signals& signals) = 0;
 
+  // Checks the service that uses the value.
+  virtual absl::Status CheckHealth(const Signals& signals) { return health_.RunOnce(signals); }
+  // Called once if the command starts without a usable version.
+  virtual void OnUnavailable(const std::string& /*cause*/) {}
+  // Called before the reader reports that it leaves in good order.
+  virtual void BeforeLeaving() {}
+  // Exits at once, because the process that uses the value has gone. Rollouts and the cache then
+  // see the same as after the crash of a program that uses the library.
+  [[noreturn]] static void ExitWithConsumer();
+
   struct Pause {
     std::chrono::milliseconds longest{1000};
     int until_readable = -1;  // a descriptor that ends the pause
@@ -49,6 +60,7 @@ class ReadingCommand : public Command {
 
   // Returns true if --instance or --labels is given.
   bool HasIdentity() const { return !instance_.empty() || !labels_.empty(); }
+  const HealthFlags& health() const { return health_; }
   // Returns --exec-timeout. Throws Failure if it is negative.
   const std::optional<std::chrono::nanoseconds>& exec_timeout() const;
   const std::string& layers() const { return layers_; }
@@ -65,6 +77,7 @@ class ReadingCommand : public Command {
   std::string instance_;
   std::string labels_;
   std::string cache_dir_;
+  HealthFlags health_ = SidecarHealthFlags();
   std::optional<std::chrono::nanoseconds> exec_timeout_;
 };
 

@@ -69,6 +69,13 @@ class Render : public ReadingCommand {
           fmt::format("{} takes no part in rollouts, so it takes no --instance or --labels",
                       plan_.action == Action::kOnce ? "--once" : "--to -"));
     }
+    health().Validate(SidecarHealthFlags());
+    const bool reports = plan_.action == Action::kFollow || plan_.action == Action::kDryRun;
+    if (!health().commands.empty() && (!reports || plan_.configuration.empty())) {
+      throw Failure(kBadArguments,
+                    "--health-check reports to the status and the rollouts of a configuration, so "
+                    "it needs a name, and neither --once nor --to -");
+    }
     if (exec_timeout() && !plan_.HasCommand()) {
       throw Failure(kBadArguments, "--exec-timeout needs --check or --reload");
     }
@@ -76,7 +83,9 @@ class Render : public ReadingCommand {
 
   // A dry run takes the command line of the real one, and says which parts it leaves out.
   void PrepareDryRun() {
-    if (plan_.HasCommand()) PrintNotice("--dry-run runs no check and no reload");
+    if (plan_.HasCommand() || !health().commands.empty()) {
+      PrintNotice("--dry-run runs no check and no reload");
+    }
     if (HasCache()) PrintNotice("--dry-run does not use --cache-dir");
     if (HasIdentity()) {
       PrintNotice("--dry-run shows the version in force, whatever --instance and --labels are");

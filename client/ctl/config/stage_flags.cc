@@ -49,7 +49,7 @@ ConfigLabels RequiredLabels(const std::string& text) {
   return labels;
 }
 
-// Fails if no running instance could try one of the texts that the update changes.
+// Fails if no running instance could try a part of the change.
 void CheckReaders(Tool& tool, ConfigUpdate update) {
   update.dry_run = true;
   const auto results = ConfigStore(tool.client()).Apply(update).Wait();
@@ -62,9 +62,14 @@ void CheckReaders(Tool& tool, ConfigUpdate update) {
   if (!reports.ok()) FailConfig(reports.status());
   config::Tally tally(result.name, result.version);
   tally.Reset(*reports);
+  tally.SetReach(config::ReachOf({result.name, result.format, result.before, result.after},
+                                 tally.layer_lists()));
+  if (tally.reach().is_layout_only) {
+    Warn(fmt::format("the change affects no value of {}, only comments, layout or order",
+                     result.name));
+  }
   const config::Evidence evidence =
-      tally.EvidenceFor(config::Stage{{.only = update.change.steps->only}},
-                        config::ChangesBetween(result.before, result.after));
+      tally.EvidenceFor(config::Stage{{.only = update.change.steps->only}});
   if (evidence.missing.empty()) return;
   throw Failure(kError,
                 Visible(fmt::format("cannot roll out {}: {}; nothing is published", result.name,

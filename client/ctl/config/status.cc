@@ -60,9 +60,14 @@ void AddRollout(const Client& client, const Listing& reports, Overview& overview
   if (stage->force) return;
   config::Tally tally(overview.name, stage->version.number);
   tally.Reset(reports);
-  const config::ChangedTexts changed =
-      config::ChangesBetween(overview.details.documents, stage->version.documents);
-  overview.waiting = tally.EvidenceFor(*stage, changed).missing;
+  const ConfigDetails& details = overview.details;
+  tally.SetReach(
+      config::ReachOf({overview.name, details.format, details.documents, stage->version.documents},
+                      tally.layer_lists()));
+  overview.waiting = tally.EvidenceFor(*stage).missing;
+  if (!overview.waiting.empty() || stage->check == 0) return;
+  const std::set<std::string> unchecked = tally.Unchecked(*stage, stage->check);
+  if (!unchecked.empty()) overview.waiting = config::NoLastCheck(unchecked);
 }
 
 void AddLayers(Overview& overview) {
@@ -169,7 +174,7 @@ void AddRolloutLines(const std::string& name, const config::RolloutState& rollou
                                           rollout.user.empty() ? "" : ", as user " + rollout.user);
   if (rollout.controller.empty()) {
     if (!rollout.stopped.empty()) lines.push_back("  stopped: " + rollout.stopped);
-    lines.push_back("  paused: no controller is running. " + RolloutAdvice(name));
+    lines.push_back("  paused: no controller advances it. " + RolloutAdvice(name));
   } else if (rollout.controller == "cluster") {
     lines.push_back("  advanced by " + cluster);
   } else {

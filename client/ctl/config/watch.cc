@@ -1,4 +1,7 @@
 // `config watch`: each new value, for programs that do not use the library.
+#include <poll.h>
+#include <unistd.h>
+
 #include <optional>
 #include <set>
 #include <utility>
@@ -27,10 +30,11 @@ class Watch : public ReadingCommand {
     if (const std::string& format = tool.options().format; format != "simple" && format != "json") {
       Warn("-w " + format + " has no effect on `config watch`");
     }
+    health().Validate(SidecarHealthFlags());
     // A person who only looks at the values must not count as evidence for a rollout.
-    const Mode mode = command_.empty() && !HasIdentity() ? Mode::kObserver : Mode::kInstance;
+    is_instance_ = !command_.empty() || HasIdentity() || !health().commands.empty();
     const Signals signals;
-    return Follow(tool, words.before[0], mode, signals);
+    return Follow(tool, words.before[0], is_instance_ ? Mode::kInstance : Mode::kObserver, signals);
   }
 
  private:
@@ -63,6 +67,18 @@ class Watch : public ReadingCommand {
     return absl::OkStatus();
   }
 
+  absl::Status CheckHealth(const Signals& signals) override {
+    ExitIfOutputIsUnread();
+    return ReadingCommand::CheckHealth(signals);
+  }
+  void BeforeLeaving() override { ExitIfOutputIsUnread(); }
+
+  void ExitIfOutputIsUnread() const {
+    pollfd output{STDOUT_FILENO, 0, 0};
+    if (is_instance_ && command_.empty() && poll(&output, 1, 0) > 0) ExitWithConsumer();
+  }
+
+  bool is_instance_ = false;
   std::vector<std::string> command_;
   std::optional<std::string> applied_;
   std::set<std::string> missing_layers_;  // each is reported once

@@ -280,10 +280,7 @@ class CandidateCommand : public Command {
 
   int Run(Tool& tool, const Words& words) override {
     if (words.All().size() != 1) throw Failure(kBadArguments, "candidate takes one election name");
-    // The service's listening sockets and file locks must end with the service.
-    closefrom(STDERR_FILENO + 1);
-    setsid();
-    std::signal(SIGPIPE, SIG_IGN);
+    DetachFromService();
     LineChannel channel;
     ServiceSettings settings;
     if (const char* const highest = std::getenv("CONCLAVE_ELECTION_PROTOCOL")) {
@@ -327,14 +324,6 @@ class CandidateCommand : public Command {
     if (fence == nullptr || !std::string_view(fence).starts_with(name + "/")) return;
     Warn("this service waits behind the conclavectl that runs it, which holds " + Quoted(name) +
          "; start it without `elect run`");
-  }
-
-  // A prompt would read the protocol's lines as the password.
-  static void RequirePassword(const GlobalOptions& options) {
-    if (!options.user.empty() && options.user.find(':') == std::string::npos &&
-        options.password.empty() && options.password_command.empty() && options.token.empty()) {
-      throw Failure(kBadArguments, "the user has no password; set ETCDCTL_PASSWORD");
-    }
   }
 
   ScopedFd OpenService() const {

@@ -13,26 +13,26 @@
 #include "client/core/outcome.h"
 #include "client/ctl/await_tls_files.h"
 #include "client/ctl/elect/commands.h"
+#include "client/ctl/elect/health_check.h"
 #include "client/ctl/elect/lease_flags.h"
-#include "client/ctl/render/run_command.h"
 #include "client/ctl/wait.h"
 #include "conclave/group.h"
 
 namespace conclave::ctl {
 namespace {
 
-constexpr std::chrono::seconds kGroupCheckInterval{2};
-constexpr std::int64_t kGroupCheckRetries = 3;
 constexpr std::chrono::milliseconds kJoinRetryPause{500};
 
 class GroupJoin : public Command {
  public:
   void AddFlags(Flags& flags) override {
     flags.Seconds("--ttl", ttl_, "time until the member is removed if this process is lost");
-    flags.Texts("--health-check", checks_, "be a member only while this shell command succeeds");
-    flags.Seconds("--health-interval", interval_,
+    flags.Texts("--health-check", health_.commands,
+                "be a member only while this shell command succeeds");
+    flags.Seconds("--health-interval", health_.interval,
                   "time between checks, and the time limit of each");
-    flags.Number("--health-retries", retries_, "failures in a row after which the member leaves");
+    flags.Number("--health-retries", health_.retries,
+                 "failures in a row after which the member leaves");
   }
 
   int Run(Tool& tool, const Words& words) override {
@@ -49,10 +49,11 @@ class GroupJoin : public Command {
     while (!signal_) {
       const bool healthy = PassesCheck(signals);
       if (healthy && !member_) Join(tool, group, signals);
-      if (failures_ >= retries_) Leave();
+      if (failures_ >= health_.retries) Leave();
       const bool is_joining = healthy && !member_;
       const std::chrono::milliseconds pause =
-          is_joining ? kJoinRetryPause : std::chrono::ceil<std::chrono::milliseconds>(*interval_);
+          is_joining ? kJoinRetryPause
+                     : std::chrono::ceil<std::chrono::milliseconds>(*health_.interval);
       if (!signal_) Sleep(pause, signals);
     }
     Leave();
@@ -77,15 +78,7 @@ class GroupJoin : public Command {
     if (tool.options().format != "simple") {
       throw Failure(kBadFeature, "group join has no other output format than simple");
     }
-    if (checks_.size() > 1 || (checks_.size() == 1 && checks_[0].empty())) {
-      throw Failure(kBadArguments, "--health-check takes one command, which must not be empty");
-    }
-    if (checks_.empty() && (*interval_ != kGroupCheckInterval || retries_ != kGroupCheckRetries)) {
-      throw Failure(kBadArguments, "the other --health flags need --health-check");
-    }
-    if (interval_->count() <= 0 || retries_ <= 0) {
-      throw Failure(kBadArguments, "--health-interval and --health-retries must be above 0");
-    }
+    health_.Validate(SidecarHealthFlags());
   }
 
   void Sleep(std::chrono::milliseconds pause, const Signals& signals) {
@@ -96,12 +89,7 @@ class GroupJoin : public Command {
   }
 
   bool PassesCheck(const Signals& signals) {
-    if (checks_.empty()) return true;
-    const absl::Status status = RunShortCommand({.name = "the health check",
-                                                 .arguments = {"/bin/sh", "-c", checks_[0]},
-                                                 .capture = true,
-                                                 .limit = *interval_},
-                                                signals);
+    const absl::Status status = health_.RunOnce(signals);
     if (status.ok()) {
       failures_ = 0;
     } else if (!absl::IsCancelled(status) && failures_++ == 0) {
@@ -140,9 +128,7 @@ class GroupJoin : public Command {
   }
 
   std::optional<std::chrono::nanoseconds> ttl_ = SessionOptions().ttl;
-  std::vector<std::string> checks_;
-  std::optional<std::chrono::nanoseconds> interval_ = kGroupCheckInterval;
-  std::int64_t retries_ = kGroupCheckRetries;
+  HealthFlags health_ = SidecarHealthFlags();
 
   std::string id_;
   std::string value_;

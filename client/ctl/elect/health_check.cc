@@ -33,11 +33,11 @@ void HealthFlags::AddTo(Flags& flags) {
                 "ignore failures for this time, until the first success");
 }
 
-void HealthFlags::Validate() const {
+void HealthFlags::Validate(const HealthFlags& defaults) const {
   if (commands.size() > 1 || (commands.size() == 1 && commands[0].empty())) {
     throw Failure(kBadArguments, "--health-check takes one command, which must not be empty");
   }
-  if (commands.empty() && *this != HealthFlags()) {
+  if (commands.empty() && *this != defaults) {
     throw Failure(kBadArguments, "the other --health flags need --health-check");
   }
   if (!commands.empty() && access("/bin/sh", X_OK) != 0) {
@@ -49,6 +49,15 @@ void HealthFlags::Validate() const {
   if (start_period->count() < 0) {
     throw Failure(kBadArguments, "--health-start-period must not be negative");
   }
+}
+
+absl::Status HealthFlags::RunOnce(const Signals& signals) const {
+  if (commands.empty()) return absl::OkStatus();
+  return RunShortCommand({.name = "the health check",
+                          .arguments = {"/bin/sh", "-c", commands[0]},
+                          .capture = true,
+                          .limit = *interval},
+                         signals);
 }
 
 HealthCheck::HealthCheck(HealthFlags flags, const Signals& signals)

@@ -1,5 +1,5 @@
-// The health check of `elect run`: runs a shell command at intervals, without blocking.
-// Needs the thread that waits for the guardian.
+// The flags of health checks, and the check of `elect run`, which runs a shell command at intervals
+// without blocking. It needs the thread that waits for the guardian.
 #pragma once
 
 #include <sys/types.h>
@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "absl/status/status.h"
 #include "client/ctl/guard/signals.h"
 #include "client/ctl/options.h"
 
@@ -24,10 +25,17 @@ struct HealthFlags {
   // Adds --health-check and its companions.
   void AddTo(Flags& flags);
   // Throws Failure for a value that is out of range or would have no effect.
-  void Validate() const;
+  void Validate(const HealthFlags& defaults) const;
+  // Runs the check, if there is one, and blocks until it ends. Errors are as for RunShortCommand.
+  absl::Status RunOnce(const Signals& signals) const;
 
   friend bool operator==(const HealthFlags&, const HealthFlags&) = default;
 };
+
+// Returns the defaults of the commands that run next to a service.
+inline HealthFlags SidecarHealthFlags() {
+  return {.commands = {}, .interval = std::chrono::seconds(2)};
+}
 
 class HealthCheck {
  public:

@@ -7,9 +7,26 @@
 #include <cerrno>
 #include <charconv>
 #include <climits>
+#include <csignal>
 #include <utility>
 
+#include "client/ctl/failure.h"
+
 namespace conclave::ctl {
+
+void DetachFromService() {
+  // The service's listening sockets and file locks must end with the service.
+  closefrom(STDERR_FILENO + 1);
+  setsid();
+  std::signal(SIGPIPE, SIG_IGN);
+}
+
+void RequirePassword(const GlobalOptions& options) {
+  if (!options.user.empty() && options.user.find(':') == std::string::npos &&
+      options.password.empty() && options.password_command.empty() && options.token.empty()) {
+    throw Failure(kBadArguments, "the user has no password; set ETCDCTL_PASSWORD");
+  }
+}
 
 pollfd LineChannel::InputEvent() const {
   return {input_closed_ || output_.size() > 2 * kLineMax ? -1 : STDIN_FILENO, POLLIN, 0};

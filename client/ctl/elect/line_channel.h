@@ -1,6 +1,6 @@
-// The lines of the election protocol (docs/reference/api.md) on the standard input
-// and output. Only Flush blocks, so a service that does not read cannot delay a deadline. One
-// thread.
+// The lines of the election and configuration protocols (docs/reference/api.md) on the standard
+// input and output. Only Flush blocks, so a service that does not read cannot delay a deadline. One
+// thread at a time.
 #pragma once
 
 #include <poll.h>
@@ -11,7 +11,14 @@
 #include <string_view>
 #include <vector>
 
+#include "client/ctl/options.h"
+
 namespace conclave::ctl {
+
+// Leaves the session of the parent process, and closes the descriptors that it has passed on.
+void DetachFromService();
+// Throws Failure if the tool would prompt for a password, which would read the protocol's lines.
+void RequirePassword(const GlobalOptions& options);
 
 class LineChannel {
  public:

@@ -71,7 +71,7 @@ class RunCommand : public Command {
                     "For example: conclavectl lock run backups -- rsync -a /data /backup");
     }
     lease_.Validate();
-    health_.Validate();
+    health_.Validate(HealthFlags());
     const std::chrono::milliseconds ttl = lease_.ttl();
     CheckNotNegative("--wait", wait_);
     CheckNotNegative("--grace", grace_);

@@ -70,6 +70,7 @@ constexpr std::pair<std::string_view, std::string_view> kCommandExamples[] = {
      "conclavectl config render site --to site.json --reload 'systemctl reload site'"},
     {"config render",
      "conclavectl config render --group services/web --file web.mustache:web.conf --dry-run"},
+    {"config reader", "conclavectl config reader --layers eu checkout"},
     {"config schema", "conclavectl config schema checkout"},
     {"config schema", "conclavectl config schema checkout checkout.schema.json"},
     {"config resume", "conclavectl config resume checkout"},

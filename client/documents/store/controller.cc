@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -12,6 +13,7 @@
 #include "client/core/patience.h"
 #include "client/documents/keys.h"
 #include "client/documents/records.h"
+#include "client/documents/store/background.h"
 #include "client/documents/store/draft.h"
 #include "client/documents/store/stage_choice.h"
 #include "client/documents/store/tally.h"
@@ -27,6 +29,9 @@ constexpr Duration kReportTime = Seconds(2);
 // After this many instances have exited with the staged version, a stage gets no replacements. A
 // version that makes its readers exit would otherwise reach all of them, one after the other.
 constexpr std::size_t kExitsMax = 3;
+
+// Earlier releases also begin the reason with these words.
+constexpr std::string_view kStopForEvidence = "the rollout of version ";
 
 // What the controller does next. Without `write` and `stop`, it waits.
 struct Decision {
@@ -62,7 +67,11 @@ class Conductor {
 
   // Reads the configuration if it has changed. Returns false if the rollout has ended.
   Co<absl::StatusOr<bool>> Refresh();
+  // Finds out how the change affects readers with new layers. Returns true, or an error.
+  Co<absl::StatusOr<bool>> UpdateReach();
   Decision Decide();
+  // Advances a stage that has baked, once its instances have passed a check since then.
+  Decision FinishStage(Instant baked);
   Decision WaitForEvidence(std::string missing);
   Txn Advance() const;
   Txn Store(Stage stage) const;
@@ -86,16 +95,16 @@ class Conductor {
   bool elected_ = false;
   Instant announced_ = kNever;  // the end of the bake time in the election key
 
-  // While this is null, the following four must be read again.
+  // While this is null, the following three must be read again.
   std::unique_ptr<ControllerHost::ChangeAlert> watch_;
   Reading reading_;
   Stage stage_;
   bool under_way_ = false;
-  ChangedTexts changed_texts_;
 
   int percent_ = -1;     // of the current stage
   bool baking_ = false;  // all instances of that stage had answered at `begun_`
   Instant begun_;
+  Instant check_seen_;  // when `stage_.check` got its value
   std::optional<Instant> missing_since_;
   std::pair<std::int64_t, std::int64_t> notified_;  // the revisions of the reading and the tally
   std::string waiting_;
@@ -173,15 +182,28 @@ Co<absl::StatusOr<bool>> Conductor::Refresh() {
   if (!stage.ok() || stage->version.number != version_) co_return false;
   if (absl::Status status = host_->Admit(*reading, *stage); !status.ok()) co_return status;
   reading_ = *std::move(reading);
+  if (stage_.check != stage->check) check_seen_ = host_->lane().Now();
+  if (stage_.version.documents != stage->version.documents) tally_.SetReach({});
   stage_ = *std::move(stage);
   under_way_ = StageUnderWay(reading_).has_value();
-  changed_texts_ = ChangesBetween(TextsOf(reading_), stage_.version.documents);
   if (watch_ == nullptr || watch_->over()) {
     std::vector<Keys> keys{DocumentKey(name_), StageKey(name_), Keys::Prefix(LayersPrefix(name_))};
     watch_ = host_->Alert(std::move(keys), reading_.revision, &changed_);
   }
   if (!reports_) reports_.emplace(FollowReports(*this, reading_.stage->create_revision)).Start();
   if (!campaign_) campaign_.emplace(Campaign(*this)).Start();
+  co_return true;
+}
+
+Co<absl::StatusOr<bool>> Conductor::UpdateReach() {
+  while (under_way_ && tally_.revision() != 0 && tally_.NeedsReach()) {
+    VersionChange change{name_, FormatOf(reading_), TextsOf(reading_), stage_.version.documents};
+    Co<absl::StatusOr<Reach>> compare = InBackground<Reach>(
+        host_->backend(), std::bind_front(ReachOf, std::move(change), tally_.layer_lists()));
+    absl::StatusOr<Reach> reach = co_await compare;
+    if (!reach.ok()) co_return reach.status();
+    tally_.SetReach(*std::move(reach));
+  }
   co_return true;
 }
 
@@ -203,7 +225,7 @@ Txn Conductor::Store(Stage stage) const {
 Txn Conductor::Advance() const {
   const auto next = std::upper_bound(stage_.steps.begin(), stage_.steps.end(), stage_.percent);
   if (next != stage_.steps.end()) {
-    return Store(AdvancedStage(stage_, *next, tally_.Candidates(stage_), changed_texts_));
+    return Store(AdvancedStage(stage_, *next, tally_.Candidates(stage_), tally_.reach().all));
   }
   Txn txn;
   AddConditions(reading_, version_, txn);
@@ -227,32 +249,48 @@ Decision Conductor::WaitForEvidence(std::string missing) {
   return {.waiting = std::move(missing), .until = limit};
 }
 
+Decision Conductor::FinishStage(Instant baked) {
+  const bool requested = stage_.check != 0 && check_seen_ >= baked;
+  // The revision gives each request a number that no controller has used.
+  const std::int64_t check = requested ? stage_.check : reading_.stage->mod_revision;
+  const std::set<std::string> unchecked = tally_.Unchecked(stage_, check);
+  if (unchecked.empty() || stage_.force || SEEDED_BUG(kStageWithoutLastCheck)) {
+    return {.write = Advance(), .needs_all_reports = true};
+  }
+  if (requested) return WaitForEvidence(NoLastCheck(unchecked));
+  missing_since_.reset();
+  Stage stage = stage_;
+  stage.check = check;
+  return {.write = Store(std::move(stage))};
+}
+
 Decision Conductor::Decide() {
   if (!under_way_) return {.write = Abandon("the document was changed during the rollout")};
   if (tally_.revision() == 0) return {};
-  if (std::string trouble = tally_.Trouble(stage_.fail_percent, changed_texts_); !trouble.empty()) {
+  if (std::string trouble = tally_.Trouble(stage_.fail_percent); !trouble.empty()) {
     return {.write = Abandon(std::move(trouble))};
   }
+  if (!host_->MayAdvance()) return {};
   const Instant now = host_->lane().Now();
   if (std::exchange(percent_, stage_.percent) != stage_.percent) {
     baking_ = false;
     missing_since_.reset();
   }
-  Evidence evidence = tally_.EvidenceFor(stage_, changed_texts_);
+  Evidence evidence = tally_.EvidenceFor(stage_);
   // A reader may have started or left since the stage began.
   if (stage_.percent != 0 && !evidence.missing.empty() && tally_.left() < kExitsMax) {
     Stage stage = stage_;
-    if (AddMissingReaders(stage, tally_.Candidates(stage), changed_texts_)) {
+    if (AddMissingReaders(stage, tally_.Candidates(stage), tally_.reach().all)) {
       return {.write = Store(std::move(stage))};
     }
   }
   if (stage_.force || SEEDED_BUG(kStageWithoutEvidence)) evidence = {};
   if (!evidence.missing.empty()) return WaitForEvidence(std::move(evidence.missing));
-  missing_since_.reset();
   if (!std::exchange(baking_, true)) begun_ = now;
   const Duration bake = Seconds(std::max(stage_.bake_s, 0));
   const Instant baked = After(std::max(begun_, evidence.since), bake);
-  if (stage_.percent == 0 || now >= baked) return {.write = Advance(), .needs_all_reports = true};
+  if (stage_.percent == 0 || now >= baked) return FinishStage(baked);
+  missing_since_.reset();
   // Readers that keep restarting would otherwise delay the stage without a message.
   const Instant late = After(After(begun_, bake), kReportTime);
   if (now < late) return {.until = std::min(baked, late), .baked = baked};
@@ -285,9 +323,9 @@ Co<absl::StatusOr<bool>> Conductor::Execute(Decision decision) {
     if (!now->succeeded || std::get<Listing>(now->results.front()).count != known) co_return false;
   }
   if (!decision.write.has_value()) {
-    Fail(absl::FailedPreconditionError(
-        fmt::format("the rollout of version {} of {} has stopped at {} %: {}", version_, name_,
-                    stage_.percent, decision.stop)));
+    Fail(absl::FailedPreconditionError(fmt::format("{}{} of {} has stopped at {} %: {}",
+                                                   kStopForEvidence, version_, name_,
+                                                   stage_.percent, decision.stop)));
     co_return true;
   }
   Co<absl::StatusOr<TxnResult>> commit = host_->CommitIfElected(*std::move(decision.write));
@@ -355,6 +393,10 @@ Co<absl::StatusOr<std::string>> Conductor::Run() {
       step = outcome.status();
     }
     if (step.ok()) {
+      Co<absl::StatusOr<bool>> update = UpdateReach();
+      step = co_await update;
+    }
+    if (step.ok()) {
       Decision decision = Decide();
       Notify(decision.waiting);
       if (decision.write.has_value() ? elected_ : !decision.stop.empty()) {
@@ -376,6 +418,8 @@ Co<absl::StatusOr<std::string>> Conductor::Run() {
 }
 
 }  // namespace
+
+bool StoppedForEvidence(std::string_view stopped) { return stopped.starts_with(kStopForEvidence); }
 
 Co<void> SleepOn(Executor& lane, Duration duration) {
   core::Signal never(&lane);

@@ -7,6 +7,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "absl/status/statusor.h"
@@ -23,6 +24,9 @@ namespace conclave::config {
 // rollout, and the readers' reports are outdated.
 inline constexpr char kStoppedByRestore[] =
     "the cluster was restored or recovered during the rollout";
+
+// Returns true if Stage::stopped says that a stage has lacked evidence for too long.
+bool StoppedForEvidence(std::string_view stopped);
 
 // What one controller needs of the process that it runs in.
 class ControllerHost {
@@ -66,6 +70,8 @@ class ControllerHost {
   virtual absl::Status Admit(const Reading& /*reading*/, const Stage& /*stage*/) {
     return absl::OkStatus();
   }
+  // Returns false if the controller may only abandon the rollout.
+  virtual bool MayAdvance() const { return true; }
   // Returns true for an error after which the same request may succeed.
   virtual bool IsTemporary(const absl::Status& status) const = 0;
   // Returns the pause before a request is repeated after this error.

@@ -30,15 +30,15 @@ std::size_t CountTaken(const StageCandidates& candidates, const Stage& stage) {
       candidates, [&](const StageCandidate& each) { return HasVersion(each, stage); }));
 }
 
-// Prefers instances that read many of the changed layers, so that few are needed.
-bool AddLayerReaders(Stage& stage, const StageCandidates& candidates, ChangedTexts unread) {
+// Prefers instances that read many of the parts, so that few are needed.
+bool AddPartReaders(Stage& stage, const StageCandidates& candidates, ChangeParts unread) {
   unread.erase("");
   const auto mark_read = [&](const StageCandidate& reader) {
-    for (const std::string& layer : reader.layers) unread.erase(layer);
+    for (const std::string& part : reader.parts) unread.erase(part);
   };
   const auto count_unread = [&](const StageCandidate& reader) {
-    return std::ranges::count_if(reader.layers,
-                                 [&](const std::string& layer) { return unread.contains(layer); });
+    return std::ranges::count_if(reader.parts,
+                                 [&](const std::string& part) { return unread.contains(part); });
   };
   for (const StageCandidate& candidate : candidates) {
     if (HasVersion(candidate, stage)) mark_read(candidate);
@@ -71,6 +71,25 @@ bool AddDocumentReader(Stage& stage, const StageCandidates& candidates) {
   return true;
 }
 
+struct AddedReaders {
+  bool for_parts = false;
+  bool for_document = false;
+};
+
+// An unhealthy instance is evidence only if the version repairs it, so it is the second choice.
+AddedReaders AddReaders(Stage& stage, const StageCandidates& candidates,
+                        const ChangeParts& changed) {
+  StageCandidates healthy = candidates;
+  std::erase_if(healthy, [](const StageCandidate& each) { return !each.healthy; });
+  AddedReaders added{.for_parts = AddPartReaders(stage, healthy, changed)};
+  added.for_parts |= AddPartReaders(stage, candidates, changed);
+  const bool takes_last =
+      candidates.size() > 1 && CountTaken(candidates, stage) + 1 == candidates.size();
+  added.for_document = !takes_last && !IsLastSpared(candidates) &&
+                       AddDocumentReader(stage, healthy.empty() ? candidates : healthy);
+  return added;
+}
+
 // Adds instances in the order of their places, until the stage has its share.
 void FillStage(Stage& stage, const StageCandidates& candidates) {
   const std::size_t share = ShareOfStage(candidates.size(), stage.percent);
@@ -97,7 +116,7 @@ void FillStage(Stage& stage, const StageCandidates& candidates) {
 
 // Drops the names of instances that have gone, because others have taken their part of the share.
 // Then notes whether the stage exceeds that share.
-void SettleStage(Stage& stage, const StageCandidates& candidates, bool added_layer_readers) {
+void SettleStage(Stage& stage, const StageCandidates& candidates, bool added_for_parts) {
   std::set<std::string> running;
   for (const StageCandidate& candidate : candidates) {
     if (stage.include.contains(candidate.name)) running.insert(candidate.name);
@@ -107,9 +126,9 @@ void SettleStage(Stage& stage, const StageCandidates& candidates, bool added_lay
   const std::size_t taken = CountTaken(candidates, stage);
   if (taken <= share) {
     stage.note.clear();
-  } else if (added_layer_readers || !stage.note.empty()) {
+  } else if (added_for_parts || !stage.note.empty()) {
     stage.note = fmt::format(
-        "the stage of {} % takes {} of {} instances instead of {}, so that each changed layer has "
+        "the stage of {} % takes {} of {} instances instead of {}, so that each changed value has "
         "a reader",
         stage.percent, taken, candidates.size(), share);
   }
@@ -124,28 +143,24 @@ std::size_t ShareOfStage(std::size_t instances, int percent) {
 }
 
 Stage AdvancedStage(Stage stage, int percent, const std::vector<StageCandidate>& candidates,
-                    const ChangedTexts& changed) {
+                    const ChangeParts& changed) {
   stage.percent = percent;
+  stage.check = 0;
   // Without reports there is nothing to count, as in a forced rollout to readers that send none.
   if (percent >= 100 || candidates.empty()) {
     stage.below = std::max(stage.below, kPlacesPerPercent * std::clamp(percent, 0, 100));
   }
-  const bool for_layers = AddLayerReaders(stage, candidates, changed);
-  if (!IsLastSpared(candidates)) {
-    AddDocumentReader(stage, candidates);
-    FillStage(stage, candidates);
-  }
-  SettleStage(stage, candidates, for_layers);
+  const AddedReaders added = AddReaders(stage, candidates, changed);
+  if (!IsLastSpared(candidates)) FillStage(stage, candidates);
+  SettleStage(stage, candidates, added.for_parts);
   return stage;
 }
 
 bool AddMissingReaders(Stage& stage, const std::vector<StageCandidate>& candidates,
-                       const ChangedTexts& changed) {
-  const bool for_layers = AddLayerReaders(stage, candidates, changed);
-  const bool for_document =
-      changed.contains("") && !IsLastSpared(candidates) && AddDocumentReader(stage, candidates);
-  if (!for_layers && !for_document) return false;
-  SettleStage(stage, candidates, for_layers);
+                       const ChangeParts& changed) {
+  const AddedReaders added = AddReaders(stage, candidates, changed);
+  if (!added.for_parts && !added.for_document) return false;
+  SettleStage(stage, candidates, added.for_parts);
   return true;
 }
 

@@ -13,6 +13,8 @@ namespace conclave::config {
 namespace {
 
 constexpr std::size_t kListedMax = 10;
+// A supervisor may stop a reader in good order each time that its service crashes.
+constexpr int kRestartsMax = 3;
 
 bool IsRunning(const InstanceReport& report) {
   return !report.state.empty() && report.state != "left";
@@ -26,24 +28,13 @@ std::string TextOfLabels(const ConfigLabels& labels) {
   return text;
 }
 
-std::string TextOfChanged(const std::string& text) {
-  return text.empty() ? "the document" : "the layer " + text;
+std::string TextOfPart(const std::string& part) {
+  return part.empty()        ? "the document"
+         : IsLayerPart(part) ? "the layer " + part
+                             : "a changed value";
 }
 
 }  // namespace
-
-ChangedTexts ChangesBetween(const ConfigTexts& before, const ConfigTexts& after) {
-  ChangedTexts changed;
-  for (const auto& [document, text] : after) {
-    const auto found = before.find(document);
-    if (found == before.end() || found->second != text) changed.insert(SplitLayer(document).layer);
-  }
-  for (const auto& [document, text] : before) {
-    if (!after.contains(document)) changed.insert(SplitLayer(document).layer);
-  }
-  if (changed.empty()) changed.insert("");
-  return changed;
-}
 
 std::string ShortList(const std::set<std::string>& items) {
   std::string text;
@@ -53,6 +44,10 @@ std::string ShortList(const std::set<std::string>& items) {
     text += (listed++ == 0 ? "" : ", ") + item;
   }
   return items.empty() ? "none" : text;
+}
+
+std::string NoLastCheck(const std::set<std::string>& instances) {
+  return "no passing health check at the end of the stage from " + ShortList(instances);
 }
 
 void Tally::Apply(const Changes& changes, Instant now) {
@@ -90,22 +85,30 @@ void Tally::Put(const KeyValue& pair, Instant now) {
   } else {
     entry.applied.reset();
   }
+  if (report.layers.has_value()) layer_lists_.insert(*report.layers);
+  if (report.state == "applied") healthy_.insert(report.name);
+  if (report.state == "failing" && !staged) healthy_.erase(report.name);
   if (!staged) return;
   if (first_tried_ == 0) first_tried_ = pair.mod_revision;
-  std::set<std::string>& layers = tried_[report.name];
-  if (report.layers.has_value()) layers.insert(report.layers->begin(), report.layers->end());
+  auto& lists = tried_[report.name];
+  if (IsRunning(report)) lists.insert(report.layers);
   if (report.state == "left") left_.insert(report.name);
+  // A reader that has restarted with the version does not know that it was healthy before.
+  if (report.unhealthy_before && !healthy_.contains(report.name)) return;
   if (report.state == "rejected" || report.state == "failing") {
     failed_.emplace(report.name, fmt::format("{}: {}", report.state, report.reason));
   }
 }
 
 void Tally::Delete(const std::string& key) {
-  const auto found = reports_.find(key);
-  if (found == reports_.end()) return;
-  const InstanceReport& last = found->second.report;
-  if (last.version == version_ && IsRunning(last)) failed_.emplace(last.name, "stopped reporting");
-  reports_.erase(found);
+  const auto removed = reports_.extract(key);
+  if (removed.empty() || removed.mapped().report.version != version_) return;
+  const InstanceReport& last = removed.mapped().report;
+  if (IsRunning(last)) failed_.emplace(last.name, "stopped reporting");
+  // The workers of one instance may be replaced one by one.
+  const auto other = reports_.lower_bound(ReportsPrefix(name_, last.name));
+  if (other != reports_.end() && other->second.report.name == last.name) return;
+  if (++exits_[last.name] == kRestartsMax) failed_.emplace(last.name, "keeps restarting");
 }
 
 std::vector<ConfigInstance> Tally::Present() const {
@@ -116,45 +119,50 @@ std::vector<ConfigInstance> Tally::Present() const {
   return instances;
 }
 
-std::string Tally::Trouble(int fail_percent, const ChangedTexts& changed) const {
+std::string Tally::Trouble(int fail_percent) const {
   if (failed_.empty()) return "";
   struct Group {
     std::int64_t tried = 0;
     std::int64_t failed = 0;
     std::string example = {};
   };
-  std::map<std::string, Group> groups;
-  for (const auto& [instance, layers] : tried_) {
+  Group all;
+  // In this order, the reason names a layer if it can.
+  std::map<std::string, Group, std::greater<>> groups;
+  for (const auto& [instance, lists] : tried_) {
     const auto failure = failed_.find(instance);
     const auto count = [&](Group& group) {
       ++group.tried;
       if (failure == failed_.end()) return;
       if (group.failed++ == 0) group.example = failure->first + " " + failure->second;
     };
-    count(groups[""]);
-    for (const std::string& layer : layers) {
-      if (!layer.empty() && changed.contains(layer)) count(groups[layer]);
-    }
+    count(all);
+    ChangeParts parts;
+    for (const auto& layers : lists) parts.merge(ChangeParts(PartsOf(layers)));
+    for (const std::string& part : parts) count(groups[part]);
   }
-  for (const auto& [layer, group] : groups) {
-    if (group.failed == 0 || group.failed * 100 <= group.tried * fail_percent) continue;
+  const auto trouble = [&](const std::string& part, const Group& group) -> std::string {
+    if (group.failed == 0 || group.failed * 100 <= group.tried * fail_percent) return "";
     return fmt::format("{} of {} instances that received {} are unhealthy; {}", group.failed,
-                       group.tried, layer.empty() ? "it" : TextOfChanged(layer), group.example);
+                       group.tried, part.empty() ? "it" : TextOfPart(part), group.example);
+  };
+  for (const auto& [part, group] : groups) {
+    if (std::string text = trouble(part, group); !text.empty()) return text;
   }
-  return "";
+  return trouble("", all);
 }
 
-Tally::Readers Tally::ReadersOf(const Stage& stage, const ChangedTexts& changed) const {
+const ChangeParts& Tally::PartsOf(const std::optional<LayerList>& layers) const {
+  return layers.has_value() ? reach_.by_layers.at(*layers) : reach_.of_unknown_layers;
+}
+
+Tally::Readers Tally::ReadersOf(const Stage& stage) const {
   Readers readers;
-  for (const std::string& text : changed) readers[text];
+  for (const std::string& part : reach_.all) readers[part];
   for (const auto& [key, entry] : reports_) {
     const InstanceReport& report = entry.report;
     if (!IsRunning(report) || !HasLabels({report.name, report.labels}, stage.only)) continue;
-    if (changed.contains("")) readers[""].push_back(&entry);
-    if (!report.layers.has_value()) continue;
-    for (const std::string& layer : *report.layers) {
-      if (changed.contains(layer)) readers[layer].push_back(&entry);
-    }
+    for (const std::string& part : PartsOf(report.layers)) readers[part].push_back(&entry);
   }
   return readers;
 }
@@ -175,7 +183,16 @@ std::set<std::string> Tally::Unanswered(const Stage& stage) const {
   return names;
 }
 
-std::string Tally::NoReader(const Stage& stage, const ChangedTexts& texts) const {
+std::set<std::string> Tally::Unchecked(const Stage& stage, std::int64_t number) const {
+  std::set<std::string> names;
+  for (const auto& [key, entry] : reports_) {
+    const bool checked = entry.report.checked.value_or(number) == number;
+    if (entry.applied && !checked && InStage(entry, stage)) names.insert(entry.report.name);
+  }
+  return names;
+}
+
+std::string Tally::NoReader(const Stage& stage, ChangeParts parts) const {
   std::set<std::string> labels;
   std::set<std::string> layers;
   std::size_t running = 0;
@@ -212,23 +229,32 @@ std::string Tally::NoReader(const Stage& stage, const ChangedTexts& texts) const
                                   ? ""
                                   : fmt::format("; {} of {} instances do not report their layers",
                                                 without_layers, matching);
+  const bool affects_none = parts.contains("");
+  std::erase_if(
+      parts, [&](const std::string& part) { return !IsLayerPart(part) || layers.contains(part); });
+  if (parts.empty()) {
+    return fmt::format(
+        "{} affects no running instance{}, because of their layers or profiles (layers in use: "
+        "{}{})",
+        affects_none ? "the change" : "a part of the change", which, ShortList(layers), unknown);
+  }
   return fmt::format("no instance{} reads the layer{} {} (layers in use: {}{})", which,
-                     texts.size() == 1 ? "" : "s", ShortList(texts), ShortList(layers), unknown);
+                     parts.size() == 1 ? "" : "s", ShortList(parts), ShortList(layers), unknown);
 }
 
-Evidence Tally::EvidenceFor(const Stage& stage, const ChangedTexts& changed) const {
+Evidence Tally::EvidenceFor(const Stage& stage) const {
   Evidence evidence;
-  ChangedTexts unread;
+  ChangeParts unread;
   std::set<std::string> untried;
-  for (const auto& [text, readers] : ReadersOf(stage, changed)) {
-    if (readers.empty()) unread.insert(text);
+  for (const auto& [part, readers] : ReadersOf(stage)) {
+    if (readers.empty()) unread.insert(part);
     Instant first = kNever;
     for (const Entry* reader : readers) {
       if (reader->applied.has_value() && *reader->applied < first && InStage(*reader, stage)) {
         first = *reader->applied;
       }
     }
-    if (first == kNever) untried.insert(TextOfChanged(text));
+    if (first == kNever) untried.insert(TextOfPart(part));
     evidence.since = std::max(evidence.since, first);
   }
   if (!unread.empty()) return {.missing = NoReader(stage, unread)};
@@ -251,16 +277,20 @@ std::vector<StageCandidate> Tally::Candidates(const Stage& stage) const {
     StageCandidate& candidate = by_name[report.name];
     candidate.name = report.name;
     candidate.place = entry.place;
-    if (report.layers.has_value()) {
-      candidate.layers.insert(report.layers->begin(), report.layers->end());
-    } else {
-      candidate.obeys_names = false;
-    }
+    candidate.parts.merge(ChangeParts(PartsOf(report.layers)));
+    if (!report.layers.has_value()) candidate.obeys_names = false;
+    // An instance that the version has broken gets no replacement.
+    if (report.state == "failing" && !failed_.contains(report.name)) candidate.healthy = false;
     if (entry.created < first_tried_ && !tried_.contains(report.name)) candidate.spared = true;
   }
   std::vector<StageCandidate> candidates;
   candidates.reserve(by_name.size());
   for (auto& [name, candidate] : by_name) candidates.push_back(std::move(candidate));
+  // A forced rollout that affects no instance still has stages.
+  const auto unaffected = [](const StageCandidate& each) { return each.parts.empty(); };
+  if (!stage.force || !std::ranges::all_of(candidates, unaffected)) {
+    std::erase_if(candidates, unaffected);
+  }
   std::ranges::stable_sort(candidates, {}, &StageCandidate::place);
   return candidates;
 }

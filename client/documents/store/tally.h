@@ -19,16 +19,16 @@
 
 namespace conclave::config {
 
-// Returns the texts that differ, or the document if none does.
-ChangedTexts ChangesBetween(const ConfigTexts& before, const ConfigTexts& after);
-
 // Returns the first few items separated by commas, and the number of the others.
 std::string ShortList(const std::set<std::string>& items);
+
+// Returns why a stage waits for these instances, which Tally::Unchecked has found.
+std::string NoLastCheck(const std::set<std::string>& instances);
 
 // What the reports show about the current stage.
 struct Evidence {
   std::string missing = {};  // why the stage cannot advance; empty: it can, after the bake time
-  // Each changed text has a reader that has run it since this time, and that still runs it.
+  // Each part of the change has a reader that has run it since this time, and that still runs it.
   Instant since = {};
 };
 
@@ -41,6 +41,15 @@ class Tally {
   // Replaces the current reports with a listing of those keys.
   void Reset(const Listing& listing, Instant now = {});
 
+  // Returns the layers of all readers so far, also of those that have gone.
+  const std::set<LayerList>& layer_lists() const { return layer_lists_; }
+  // Takes the result of ReachOf. Trouble, EvidenceFor and Candidates need it for all layer_lists().
+  void SetReach(Reach reach) { reach_ = std::move(reach); }
+  const Reach& reach() const { return reach_; }
+  bool NeedsReach() const {
+    return reach_.all.empty() || reach_.by_layers.size() != layer_lists_.size();
+  }
+
   // Returns the revision up to which the reports are known, and the number of keys at that time.
   std::int64_t revision() const { return revision_; }
   std::size_t keys() const { return reports_.size(); }
@@ -50,12 +59,14 @@ class Tally {
   std::vector<ConfigInstance> Present() const;
 
   // Returns why the version must be abandoned, or an empty string. An instance counts as failed
-  // once it has rejected the version, reported a failure or vanished with it. The limit holds for
-  // all instances that had the version, and for the readers of each changed layer among them.
-  std::string Trouble(int fail_percent, const ChangedTexts& changed) const;
-  // Before the first stage, it is enough that each changed text has a reader that can take part.
-  Evidence EvidenceFor(const Stage& stage, const ChangedTexts& changed) const;
-  // Returns the running instances that have the labels of the stage (stage_choice.h).
+  // once it has rejected the version, reported a failure, vanished or kept restarting with it. The
+  // limit holds for all instances that had the version, and for the readers of each part.
+  std::string Trouble(int fail_percent) const;
+  // Before the first stage, it is enough that each part has a reader that can take part.
+  Evidence EvidenceFor(const Stage& stage) const;
+  // Returns the instances that run the staged version, and have yet to pass the check `number`.
+  std::set<std::string> Unchecked(const Stage& stage, std::int64_t number) const;
+  // Returns the running instances that the change affects and that have the labels of the stage.
   std::vector<StageCandidate> Candidates(const Stage& stage) const;
 
  private:
@@ -65,28 +76,33 @@ class Tally {
     std::optional<Instant> applied = {};  // since when it has run the staged version
     std::int64_t created = 0;             // the revision of its first report
   };
-  // Running instances by the changed texts that they read.
+  // Running instances by the parts that they get.
   using Readers = std::map<std::string, std::vector<const Entry*>>;
 
   void Put(const KeyValue& pair, Instant now);
   void Delete(const std::string& key);
   // Returns those with the labels that the stage requires.
-  Readers ReadersOf(const Stage& stage, const ChangedTexts& changed) const;
+  Readers ReadersOf(const Stage& stage) const;
+  const ChangeParts& PartsOf(const std::optional<LayerList>& layers) const;
   bool InStage(const Entry& entry, const Stage& stage) const;
   // Returns the names of the instances in the stage that have not reported a result.
   std::set<std::string> Unanswered(const Stage& stage) const;
-  // Explains why no instance can try the texts, with the labels and layers that instances report.
-  std::string NoReader(const Stage& stage, const ChangedTexts& texts) const;
+  // Explains why no instance can try the parts, with the labels and layers that instances report.
+  std::string NoReader(const Stage& stage, ChangeParts parts) const;
 
   std::string name_;
   std::int64_t version_;
   std::int64_t revision_ = 0;
   std::int64_t first_tried_ = 0;          // the revision of the first report of the staged version
   std::map<std::string, Entry> reports_;  // by key
-  // The following three are by instance name, and keep instances that have gone.
-  std::map<std::string, std::set<std::string>> tried_;  // with the layers of each
-  std::map<std::string, std::string> failed_;           // with the first reason of each
+  std::set<LayerList> layer_lists_;
+  Reach reach_;
+  // The following are by instance name, and keep instances that have gone.
+  std::map<std::string, std::set<std::optional<LayerList>>> tried_;  // with the layers of each
+  std::map<std::string, std::string> failed_;  // with the first reason of each
   std::set<std::string> left_;
+  std::map<std::string, int> exits_;  // how often its last process has left with the staged version
+  std::set<std::string> healthy_;     // its last result was `applied`, or a failure that counts
 };
 
 }  // namespace conclave::config

@@ -32,6 +32,16 @@ class ClusterRolloutTest : public ConfigTest {
     ASSERT_TRUE(RunUntil([&] { return Running(n) > 0; }));
     Run(Seconds(1));
   }
+  // Leaves both instances with version 2, in a rollout that has stopped because a third is silent.
+  void StopForEvidence() {
+    PutByHand("config.seen/checkout@silent/1", R"({"version": 1, "state": "applied"})");
+    Publish({{kCheckout, R"({"n": 2})"}},
+            {.steps = ConfigSteps{.percent = {100}, .bake = std::chrono::seconds(1)}});
+    Resume(/*wait_ms=*/3000);
+    Run(Seconds(10));
+    EXPECT_EQ(Controller(), "");
+    EXPECT_EQ(Running(2), 2);
+  }
   int64_t Running(int n) const {
     return std::ranges::count_if(pair_, [n](const JsonConfig& reader) {
       return *reader.Get() == json({{"n", n}});
@@ -112,6 +122,31 @@ TEST_F(ClusterRolloutTest, AClientControllerStandsByAndLearnsTheOutcome) {
   pair_[Canary()].ReportFailing("the bank says no");
   ASSERT_TRUE(RunUntil([&] { return standby.done(); }, Seconds(10)));
   EXPECT_THAT(standby.result().value(), testing::HasSubstr("the bank says no"));
+}
+
+TEST_F(ClusterRolloutTest, AFailureAbandonsARolloutThatStoppedForEvidenceUnderAnotherLeader) {
+  StopForEvidence();
+  ReplaceLeader();
+  PutByHand("config.seen/checkout@silent/1", R"({"version": 2, "state": "applied"})");
+  Run(Seconds(100));
+  EXPECT_EQ(Await(store().Read(kCheckout))->version, 1) << "it advances only after a resume";
+  pair_[0].ReportFailing("the bank says no");
+  EXPECT_TRUE(RunUntil([&] { return Running(1) == 2; }, Seconds(5)));
+  EXPECT_THAT(Abandoned(), testing::HasSubstr("the bank says no"));
+  EXPECT_EQ(AnomalyAtRest(), "");
+}
+
+TEST_F(ClusterRolloutTest, AClientControllerResumesARolloutThatStoppedForEvidence) {
+  StopForEvidence();
+  PutByHand("config.seen/checkout@silent/1", R"({"version": 2, "state": "applied"})");
+  EXPECT_EQ(Await(store().Conduct(kCheckout)).value_or("error"), "");
+  EXPECT_EQ(AnomalyAtRest(), "");
+}
+
+TEST_F(ClusterRolloutTest, TheCheckerFindsAStoppedRolloutWithoutSafeguards) {
+  const WithSeededBug bug(SeededBug::kStoppedRolloutUnguarded);
+  StopForEvidence();
+  EXPECT_EQ(AnomalyAtRest(), "config-unguarded");
 }
 
 TEST_F(ClusterRolloutTest, TheCheckerFindsARolloutThatIsStuckOrUntried) {

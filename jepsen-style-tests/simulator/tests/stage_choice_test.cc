@@ -68,9 +68,9 @@ TEST(StageChoiceTest, InstancesThatStartLaterStayOutOfASmallStage) {
 
 TEST(StageChoiceTest, OnlyReadersOfChangedLayersExceedTheShare) {
   std::vector<StageCandidate> fleet = Fleet(2, 4);
-  fleet[1].layers = {"a"};
-  fleet[2].layers = {"a", "b"};
-  fleet[3].layers = {"c"};
+  fleet[1].parts = {"a"};
+  fleet[2].parts = {"a", "b"};
+  fleet[3].parts = {"c"};
   const Stage first{{.version = {.number = 2}}};
   const Stage within = AdvancedStage(first, 25, fleet, {"", "a", "b"});
   EXPECT_THAT(Takers(fleet, within), testing::ElementsAre(fleet[2].name));

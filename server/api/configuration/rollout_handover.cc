@@ -138,6 +138,7 @@ std::string RolloutRecordKey(const RolloutRecord& record) {
 std::string HashOfStage(config::Stage stage) {
   stage.percent = 0;
   stage.below = 0;
+  stage.check = 0;
   stage.include.clear();
   stage.note.clear();
   stage.stopped.clear();

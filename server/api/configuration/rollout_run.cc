@@ -5,9 +5,11 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
+#include "base/seeded_bug.h"
 #include "client/documents/keys.h"
 #include "client/documents/store/controller.h"
 #include "kvstore/lease/lessor.h"
@@ -24,6 +26,9 @@ constexpr int64_t kControllerTtlSeconds = 5;
 // Between renewals of the lease, and before the next attempt after an error.
 constexpr Duration kControllerPause = Seconds(1);
 constexpr char kStepMethod[] = "/conclavepb.Rollouts/Step";
+// The end of the reason of a stop, while the cluster guards the rollout. The console looks for it.
+constexpr std::string_view kGuarded = "; failures still abandon it";
+constexpr char kResumedByClient[] = "a client has resumed the rollout";
 
 class ClusterRollout final : public config::ControllerHost {
  public:
@@ -41,7 +46,8 @@ class ClusterRollout final : public config::ControllerHost {
   // Runs a controller on a new lease. Returns why the rollout has stopped, or an empty string if it
   // has ended. After an error, such as a lost lease, it can be called again.
   Co<absl::StatusOr<std::string>> Attempt();
-  // Deletes the record and leaves the election. Returns false if it must be called again.
+  // Leaves the election, and deletes the record unless it guards the rollout from now on. Returns
+  // false if it must be called again.
   Co<bool> Finish(std::string stopped);
 
   Executor& lane() override { return *context_.node->lane(); }
@@ -64,6 +70,7 @@ class ClusterRollout final : public config::ControllerHost {
     return PutElectionKey(std::move(announcement), /*create=*/false);
   }
   absl::Status Admit(const config::Reading& reading, const config::Stage& stage) override;
+  bool MayAdvance() const override { return !guarding_; }
   bool IsTemporary(const absl::Status& status) const override {
     return !status.ok() && !absl::IsPermissionDenied(status) && !absl::IsInvalidArgument(status);
   }
@@ -84,6 +91,9 @@ class ClusterRollout final : public config::ControllerHost {
   RolloutBackend user_;
   RolloutBackend member_;
   RolloutPermissions permissions_;
+  // The rollout has stopped for lack of evidence, and is abandoned if instances fail. That needs no
+  // election, so a client's controller can still resume it.
+  bool guarding_ = false;
   int64_t lease_ = 0;
   int64_t token_ = 0;                    // the create_revision of the election key when it won
   std::optional<absl::Status> outcome_;  // of the controller
@@ -134,6 +144,7 @@ Co<absl::Status> ClusterRollout::PutElectionKey(config::Announcement announcemen
 }
 
 Co<absl::Status> ClusterRollout::Campaign() {
+  if (guarding_) co_return absl::OkStatus();
   const Keys candidates =
       Keys::Prefix(record_.key_prefix() + config::ConductorsName(record_.name()) + "/");
   Txn look;
@@ -167,8 +178,10 @@ Co<absl::Status> ClusterRollout::Campaign() {
 Co<absl::StatusOr<TxnResult>> ClusterRollout::CommitIfElected(Txn txn) {
   if (absl::Status status = permissions_.Check(user_); !status.ok()) co_return status;
   Txn fenced;
-  fenced.If(Compare(config::ClusterControllerKey(record_.name()), Field::kCreateRevision,
-                    Relation::kEqual, token_));
+  if (!guarding_) {
+    fenced.If(Compare(config::ClusterControllerKey(record_.name()), Field::kCreateRevision,
+                      Relation::kEqual, token_));
+  }
   fenced.Then(TxnOp(std::move(txn)));
   Co<absl::StatusOr<TxnResult>> commit =
       user_.Commit(std::move(fenced), config::Backend::Retry::kSafe);
@@ -179,7 +192,10 @@ Co<absl::StatusOr<TxnResult>> ClusterRollout::CommitIfElected(Txn txn) {
 }
 
 absl::Status ClusterRollout::Admit(const config::Reading& reading, const config::Stage& stage) {
-  if (!stage.stopped.empty()) return absl::PermissionDeniedError(stage.stopped);
+  if (guarding_ && stage.stopped.empty()) return absl::PermissionDeniedError(kResumedByClient);
+  if (!stage.stopped.empty() && !(guarding_ && config::StoppedForEvidence(stage.stopped))) {
+    return absl::PermissionDeniedError(stage.stopped);
+  }
   if (reading.stage->create_revision != record_.stage_revision() ||
       HashOfStage(stage) != record_.stage_sha256()) {
     return absl::PermissionDeniedError(
@@ -207,6 +223,7 @@ Co<absl::StatusOr<std::string>> ClusterRollout::Attempt() {
   Co<absl::Status> grant = GrantLease();
   const absl::Status granted = co_await grant;
   if (!granted.ok()) co_return granted;
+  outcome_.reset();
   Co<void> control = Control();
   control.Start();
   while (true) {
@@ -214,6 +231,10 @@ Co<absl::StatusOr<std::string>> ClusterRollout::Attempt() {
     // This explains a denied request better than its own error, and does not wait for a step.
     const absl::Status allowed = permissions_.Check(user_);
     if (!allowed.ok()) co_return std::string(allowed.message());
+    if (outcome_.has_value() && outcome_->message() == kResumedByClient) {
+      guarding_ = false;
+      co_return *outcome_;
+    }
     if (outcome_.has_value()) co_return std::string(outcome_->message());
     Co<bool> renew = RenewLease();
     const bool alive = co_await renew;
@@ -224,7 +245,10 @@ Co<absl::StatusOr<std::string>> ClusterRollout::Attempt() {
 Co<bool> ClusterRollout::Finish(std::string stopped) {
   const std::string stage_key = record_.key_prefix() + config::StageKey(record_.name());
   Txn txn;
-  txn.If(Unchanged(pair_)).Then(DeleteOp(pair_.key)).Then(DeleteOp(election_key_));
+  txn.If(Unchanged(pair_)).Then(DeleteOp(election_key_));
+  guarding_ = config::StoppedForEvidence(stopped) && !SEEDED_BUG(kStoppedRolloutUnguarded);
+  if (!guarding_) txn.Then(DeleteOp(pair_.key));
+  if (guarding_ && !stopped.ends_with(kGuarded)) stopped += kGuarded;
   if (!stopped.empty()) {
     Co<absl::StatusOr<Listing>> read = member_.List(stage_key);
     const absl::StatusOr<Listing> found = co_await read;
@@ -232,7 +256,8 @@ Co<bool> ClusterRollout::Finish(std::string stopped) {
     for (const KeyValue& stored : found->pairs) {
       absl::StatusOr<config::Stage> stage = config::ParseStage(stored.value);
       if (stored.create_revision != record_.stage_revision() || !stage.ok()) continue;
-      if (!stage->stopped.empty()) continue;
+      const bool replaces = stage->stopped.empty() || config::StoppedForEvidence(stage->stopped);
+      if (!replaces || stage->stopped == stopped) continue;
       stage->stopped = stopped;
       txn.If(Unchanged(stored)).Then(PutOp(stage_key, config::ToJson(*stage)));
     }
@@ -253,18 +278,17 @@ Co<void> RunClusterRollout(ApiContext context, KeyValue pair) {
     co_return;  // no member has written it
   }
   ClusterRollout rollout(context, std::move(pair), std::move(record));
-  absl::StatusOr<std::string> stopped;
-  while (true) {
-    Co<absl::StatusOr<std::string>> attempt = rollout.Attempt();
-    stopped = co_await attempt;
-    if (stopped.ok()) break;
-    co_await config::SleepOn(rollout.lane(), kControllerPause);
-  }
   // If the record was replaced, the supervisor destroys this coroutine.
   while (true) {
-    Co<bool> finish = rollout.Finish(*stopped);
-    const bool finished = co_await finish;
-    if (finished) co_return;
+    Co<absl::StatusOr<std::string>> attempt = rollout.Attempt();
+    const absl::StatusOr<std::string> stopped = co_await attempt;
+    while (stopped.ok()) {
+      Co<bool> finish = rollout.Finish(*stopped);
+      const bool finished = co_await finish;
+      if (finished && rollout.MayAdvance()) co_return;
+      if (finished) break;
+      co_await config::SleepOn(rollout.lane(), kControllerPause);
+    }
     co_await config::SleepOn(rollout.lane(), kControllerPause);
   }
 }

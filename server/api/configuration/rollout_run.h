@@ -10,8 +10,8 @@
 namespace conclave::server {
 
 // Runs the rollout of the record in `pair` until it ends or stops, and then deletes the record. A
-// stopped rollout gets the reason in its stage. If the coroutine is destroyed earlier, the next
-// leader continues.
+// stopped rollout gets the reason in its stage. After a stop for lack of evidence, the record stays
+// and failures still abandon the rollout. If the coroutine is destroyed, the next leader continues.
 Co<void> RunClusterRollout(ApiContext context, KeyValue pair);
 
 }  // namespace conclave::server

@@ -99,7 +99,7 @@ def reports_are_masked(tool):
     """A service's check may quote the file that it was given."""
     with tool.start("config", "render", "app", "--to", str(tool.folder / "out.json"), "--check", 'cat "$1"; false') as renderer:
         try:
-            wait_until(lambda: MASK in tool.run("get", "--prefix", "config.seen/app@"), HANG_LIMIT_S, "a report with the masked output")
+            wait_until(lambda: "see the instance's log" in tool.run("get", "--prefix", "config.seen/app@"), HANG_LIMIT_S, "a report without the output")
             assert "hunter" not in tool.run("get", "--prefix", "config.seen/app@")
         finally:
             renderer.terminate()
