@@ -13,7 +13,7 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 
 from ._errors import Cancelled, Error, RequestError, Timeout
 from ._lead import AsyncLead, Lead
-from ._program import Leader, find_program, read_leader, start_error
+from ._program import Leader, connection_settings, find_program, read_leader, start_error
 from ._term import LOG, MemberLine, Term, milliseconds
 from ._waiting import Steps, Waiters, now, until
 
@@ -44,15 +44,13 @@ def lead(name: str, *, ttl: float = 10, value: str | None = None, timeout: float
     """
     if timeout is not None and not timeout > 0:
         raise ValueError("timeout must be positive, because even an unopposed campaign takes time")
-    variables = {"ETCDCTL_USER": user, "ETCDCTL_PASSWORD": password, "ETCDCTL_AUTH_JWT_TOKEN": "" if user else None,
-                 "CONCLAVE_GRACE_MS": str(milliseconds(grace, "grace"))}
-    environment = {**os.environ, **(env or {}), **{key: text for key, text in variables.items() if text is not None}}
+    connection_flags, environment = connection_settings(endpoints, certs_dir, user, password, env)
+    environment["CONCLAVE_GRACE_MS"] = str(milliseconds(grace, "grace"))
     flags = {
         "--ttl": f"{milliseconds(ttl, 'ttl')}ms",
         "--value": value,
         "--failover-delay": f"{milliseconds(failover_delay, 'failover_delay')}ms" if failover_delay else None,
-        "--endpoints": endpoints if endpoints is None or isinstance(endpoints, str) else ",".join(endpoints),
-        "--certs-dir": None if certs_dir is None else os.fspath(certs_dir) and os.path.abspath(certs_dir),
+        **connection_flags,
     }
     start = [find_program(program), "candidate"]
     start += [f"{flag}={text}" for flag, text in flags.items() if text is not None]

@@ -2,7 +2,7 @@
 
 
 class Error(Exception):
-    """The base class. A campaign raises it for a permanent failure, such as a wrong password or a missing conclavectl."""
+    """The base class. A campaign or `config` raises it for a permanent failure, such as a wrong password or a missing conclavectl."""
 
 
 class Timeout(Error, TimeoutError):

@@ -1,10 +1,11 @@
-"""Finds conclavectl, and runs it with the settings of one election."""
+"""Finds conclavectl, and runs it with the settings of one election or configuration."""
 
 from __future__ import annotations
 
 import json
 import os
 import subprocess
+from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
 from ._errors import Error
@@ -24,6 +25,15 @@ def find_program(given: str | os.PathLike[str] | None) -> str:
     """Returns the absolute path of conclavectl, or its name for a search of PATH."""
     program = os.fspath(given or os.environ.get("CONCLAVECTL") or (BUNDLED if os.path.exists(BUNDLED) else "conclavectl"))
     return os.path.abspath(program) if "/" in program else program
+
+
+def connection_settings(endpoints: str | Sequence[str] | None, certs_dir: str | os.PathLike[str] | None, user: str | None,
+                        password: str | None, env: Mapping[str, str] | None) -> tuple[dict[str, str | None], dict[str, str]]:
+    """Returns the connection flags, with None for those that are not given, and the whole environment of conclavectl."""
+    variables = {"ETCDCTL_USER": user, "ETCDCTL_PASSWORD": password, "ETCDCTL_AUTH_JWT_TOKEN": "" if user else None}
+    flags = {"--endpoints": endpoints if endpoints is None or isinstance(endpoints, str) else ",".join(endpoints),
+             "--certs-dir": None if certs_dir is None else os.fspath(certs_dir) and os.path.abspath(certs_dir)}
+    return flags, {**os.environ, **(env or {}), **{key: text for key, text in variables.items() if text is not None}}
 
 
 def start_error(error: OSError) -> Error:

@@ -24,11 +24,16 @@ NO_LIMIT = "--exec-timeout=0"
 class ReaderTest(unittest.TestCase):
     """Each test has its own server, and its own folder as the working directory."""
 
+    NAME = "app"
+
+    def make_cluster(self):
+        return Cluster(Binary.of(SERVER), steady=True)
+
     def setUp(self):
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.addCleanup(os.chdir, os.getcwd())
         os.chdir(self.folder)
-        self.cluster = self.enterContext(Cluster(Binary.of(SERVER), steady=True))
+        self.cluster = self.enterContext(self.make_cluster())
         self.tool = Tool(CTL, self.cluster, self.folder)
         self.out = self.folder / "out"
 
@@ -42,13 +47,13 @@ class ReaderTest(unittest.TestCase):
         self.assertEqual(process.wait(HANG_LIMIT_S), 0, process.output())
 
     def publish(self, value, *flags, status=0):
-        return self.tool.run("config", "publish", self.tool.file("app.json", value), *flags, status=status)
+        return self.tool.run("config", "publish", self.tool.file(self.NAME + ".json", value), *flags, status=status)
 
     def once(self, *flags, to="out", status=0):
         return self.tool.run("config", "render", "app", "--once", "--to", to, *flags, status=status)
 
     def instances(self):
-        return json.loads(self.tool.run("config", "status", "app", "-w", "json"))["instances"]
+        return json.loads(self.tool.run("config", "status", self.NAME, "-w", "json"))["instances"]
 
     def wait_state(self, state, version):
         """Returns the report of the only instance, once it has this state."""
