@@ -303,7 +303,9 @@ Co<void> Reader::State::Check(std::shared_ptr<State> state) {
   // A service that watches its file may already have the next value.
   if (absl::IsCancelled(result) || self.activation.value != self.Value()) co_return;
   self.health.OnCheck(result, began, requested.has_value());
-  if (result.ok()) self.passed_check = requested.value_or(0);
+  if (!result.ok() || self.passed_check == requested.value_or(0)) co_return;
+  self.passed_check = requested.value_or(0);
+  self.health.OnStageEnd();
 }
 
 Co<void> Reader::State::KeepActive(std::shared_ptr<State> state) {
@@ -311,7 +313,8 @@ Co<void> Reader::State::KeepActive(std::shared_ptr<State> state) {
   Duration pause = kRetryFirst;
   while (true) {
     const bool failed = !self.activation.status.ok();
-    co_await self.new_value.Wait(failed ? pause : self.health.interval());
+    co_await self.new_value.Wait(failed ? pause
+                                        : self.health.Pause(self.requested_check.has_value()));
     const std::shared_ptr<const void> now = self.Value();
     if (now == nullptr) continue;
     const bool same = now == self.activation.value;
@@ -323,7 +326,8 @@ Co<void> Reader::State::KeepActive(std::shared_ptr<State> state) {
       Activation done = co_await activate;
       if (absl::IsCancelled(done.status)) co_return;
       self.activation = std::move(done);
-      self.health.OnLoad(self.core.lane().Now());
+      self.health.OnLoad(self.activation.status, self.core.lane().Now(),
+                         self.requested_check.has_value());
     }
     if (self.activation.status.ok()) {
       Co<void> check = Check(state);

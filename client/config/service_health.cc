@@ -2,7 +2,8 @@
 
 namespace conclave::config {
 
-void ServiceHealth::OnLoad(Instant now) {
+void ServiceHealth::OnLoad(const absl::Status& result, Instant now, bool staged) {
+  if (!result.ok() && !staged) healthy_ = false;
   healthy_before_ = healthy_ == true;
   loaded_ = now;
   passed_ = false;

@@ -22,20 +22,26 @@ class ServiceHealth {
  public:
   explicit ServiceHealth(HealthPolicy policy) : policy_(policy) {}
 
-  // Records that the service has been given another value.
-  void OnLoad(Instant now);
+  // Records that the service has been given another value, or that this has failed.
+  void OnLoad(const absl::Status& result, Instant now, bool staged);
   // Records a check that began at `began`. With a staged version, failures need not be consecutive,
   // because a service that crashes and restarts passes checks in between.
   void OnCheck(const absl::Status& result, Instant began, bool staged);
+  // Forgets the failed checks of a stage that the service has passed.
+  void OnStageEnd() { failures_ = 0; }
 
-  Duration interval() const { return policy_.interval; }
+  // Returns the time until the next check. A staged version is checked more often, because a
+  // supervisor restarts a crashed service within about a second.
+  Duration Pause(bool staged) const {
+    return policy_.interval / (staged && state_ == "applied" ? 4 : 1);
+  }
   // Returns "trying", "applied" or "failing".
   std::string_view state() const { return state_; }
   // Returns the error that led to the state.
   const std::string& reason() const { return reason_; }
   // Returns true if no check has passed with this value, and the service was not healthy before it.
   bool unhealthy_before() const { return !passed_ && !healthy_before_; }
-  // Returns true if the checks last found the service unhealthy, with whichever value.
+  // Returns true if the service was last found unhealthy, with whichever value.
   bool is_down() const { return healthy_ == false; }
 
  private:

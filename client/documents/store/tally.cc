@@ -83,6 +83,7 @@ void Tally::Put(const KeyValue& pair, Instant now) {
   if (staged && report.state == "applied") {
     entry.applied = entry.applied.value_or(now);
   } else {
+    entry.relapsed = staged && (entry.relapsed || entry.applied.has_value());
     entry.applied.reset();
   }
   if (report.layers.has_value()) layer_lists_.insert(*report.layers);
@@ -242,8 +243,18 @@ std::string Tally::NoReader(const Stage& stage, ChangeParts parts) const {
                      parts.size() == 1 ? "" : "s", ShortList(parts), ShortList(layers), unknown);
 }
 
+Instant Tally::StableSince(const Stage& stage) const {
+  std::vector<Instant> recoveries;
+  for (const auto& [key, entry] : reports_) {
+    if (entry.applied) recoveries.push_back(entry.relapsed ? *entry.applied : Instant());
+  }
+  std::ranges::sort(recoveries, std::greater());
+  const std::size_t tolerated = recoveries.size() * std::clamp(stage.fail_percent, 0, 100) / 100;
+  return tolerated < recoveries.size() ? recoveries[tolerated] : Instant();
+}
+
 Evidence Tally::EvidenceFor(const Stage& stage) const {
-  Evidence evidence;
+  Evidence evidence{.since = StableSince(stage)};
   ChangeParts unread;
   std::set<std::string> untried;
   for (const auto& [part, readers] : ReadersOf(stage)) {

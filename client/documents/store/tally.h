@@ -75,6 +75,7 @@ class Tally {
     int place = 0;
     std::optional<Instant> applied = {};  // since when it has run the staged version
     std::int64_t created = 0;             // the revision of its first report
+    bool relapsed = false;  // it has failed a check after it applied the staged version
   };
   // Running instances by the parts that they get.
   using Readers = std::map<std::string, std::vector<const Entry*>>;
@@ -87,6 +88,8 @@ class Tally {
   bool InStage(const Entry& entry, const Stage& stage) const;
   // Returns the names of the instances in the stage that have not reported a result.
   std::set<std::string> Unanswered(const Stage& stage) const;
+  // Returns the time since which no more instances have failed a check than the stage tolerates.
+  Instant StableSince(const Stage& stage) const;
   // Explains why no instance can try the parts, with the labels and layers that instances report.
   std::string NoReader(const Stage& stage, ChangeParts parts) const;
 

@@ -17,16 +17,18 @@ from urllib.parse import quote, unquote
 from . import _native
 from ._errors import Error
 from ._program import connection_settings, find_program, start_error
-from ._term import LOG
+from ._term import LOG, milliseconds
 
 RESTART_DELAY = 5.0  # a service manager also stops the child when it stops the service
 CLOSE_TIMEOUT = 5.0
+BLOCKED_CHECKS_MAX = 16
 _NO_VALUE: Any = object()
 _open_configs: weakref.WeakSet[Config] = weakref.WeakSet()
 
 
 def config(name: str, *, layers: Sequence[str] = (), validate: Callable[[Any], object] | None = None,
-           on_change: Callable[[Any, Any], object] | None = None, health: Callable[[], object] | None = None,
+           on_change: Callable[[Any, Any], object] | None = None, health: Callable[[], object] | str | None = None,
+           health_interval: float = 2, health_retries: int = 3, health_start_period: float = 0,
            cache_dir: str | os.PathLike[str] | None = None, fallback: object = _NO_VALUE,
            instance: str | None = None, labels: Mapping[str, str] | None = None,
            endpoints: str | Sequence[str] | None = None, certs_dir: str | os.PathLike[str] | None = None,
@@ -36,23 +38,28 @@ def config(name: str, *, layers: Sequence[str] = (), validate: Callable[[Any], o
 
     Args:
         layers: The layers to merge into the document. Later ones win.
-        validate: Gets each merged value, and rejects its version by raising an exception or returning False.
+        validate: Gets each merged value, and rejects its version by raising an exception or returning a false value other than None.
         on_change: Gets the old and the new value after each change. After an exception, the instance is failing and the call is retried.
-        health: Called every 2 s and at the end of a rollout's stage. It fails in the same ways as `validate`.
+        health: The health check: a function that fails in the same ways as `validate`, or a shell command.
+        health_interval, health_retries, health_start_period: As the flags of `conclavectl config render`.
         cache_dir: The folder that keeps the last good version.
         instance, labels: The name in `config status` and rollouts, by default the host name, and labels for `--only`.
         endpoints, certs_dir, user, password, env, program: As for `lead`.
 
-    The functions run one at a time in a background thread. The first value is validated in the calling thread.
+    `validate` and `on_change` run in one background thread, and `health` in another. The first value is validated in the calling thread.
     """
     pairs = [f"{label}={text}" for label, text in (labels or {}).items()]
     if isinstance(layers, str) or any("," in item for item in (*layers, *pairs)):
         raise ValueError("layers must be a list of names, and no layer or label may have a comma")
     flags, environment = connection_settings(endpoints, certs_dir, user, password, env)
     flags.update({"--layers": ",".join(layers) or None, "--labels": ",".join(pairs) or None, "--instance": instance,
-                  "--cache-dir": os.path.abspath(cache_dir) if cache_dir else None})
+                  "--cache-dir": os.path.abspath(cache_dir) if cache_dir else None,
+                  "--health-check": health if isinstance(health, str) else None, "--health-retries": str(health_retries),
+                  "--health-interval": f"{milliseconds(health_interval, 'health_interval')}ms",
+                  "--health-start-period": f"{milliseconds(health_start_period, 'health_start_period')}ms"})
     command = [find_program(program), "config", "reader", *(f"{flag}={text}" for flag, text in flags.items() if text is not None), "--", name]
-    return Config(name, lambda: _Child(command, environment), fallback, validate=validate, on_change=on_change, health=health)
+    check = _HealthCheck(health, health_interval) if callable(health) else None
+    return Config(name, lambda: _Child(command, environment), fallback, validate=validate, on_change=on_change, health=check)
 
 
 def _call(function: Callable[..., object] | None, *arguments: object) -> object:
@@ -62,10 +69,39 @@ def _call(function: Callable[..., object] | None, *arguments: object) -> object:
     return result
 
 
+def _failure_of(function: Callable[..., object] | None, *arguments: object) -> str:
+    """Calls the function, and returns why it has failed, or an empty string."""
+    try:
+        result = _call(function, *arguments)
+        return "" if result is None or result else f"the function returned {result!r}"
+    except (Exception, SystemExit) as error:
+        LOG.debug("a function of a configuration failed", exc_info=True)
+        return f"{type(error).__name__}: {error}"
+
+
 def _is_crashing() -> bool:
     """Returns true while an error unwinds the stack, or has ended the main thread."""
     error = sys.exc_info()[1] or (None if threading.main_thread().is_alive() else getattr(sys, "last_value", None))
     return error.code not in (None, 0) if isinstance(error, SystemExit) else isinstance(error, Exception)
+
+
+class _HealthCheck:
+    """Runs a health function in its own thread, so that the old value can return while a bad one blocks the function."""
+
+    def __init__(self, function: Callable[[], object], timeout: float) -> None:
+        self._function, self._timeout = function, timeout
+        self._threads: list[threading.Thread] = []
+
+    def failure(self) -> str:
+        """Returns why the check has failed, or an empty string."""
+        results: list[str] = []
+        self._threads = [thread for thread in self._threads if thread.is_alive()]
+        if len(self._threads) < BLOCKED_CHECKS_MAX:
+            self._threads.append(threading.Thread(target=lambda: results.append(_failure_of(self._function)), daemon=True))
+            with contextlib.suppress(RuntimeError):  # the interpreter is shutting down, or has too many threads
+                self._threads[-1].start()
+                self._threads[-1].join(self._timeout)
+        return results[0] if results else "the health function does not return"
 
 
 class _Child:
@@ -111,7 +147,7 @@ class Config:
     """The result of `config`, which any thread may use. Close it before the process exits, or else the exit counts as a crash."""
 
     def __init__(self, name: str, spawn: Callable[[], _Child], fallback: object, *, validate: Callable[[Any], object] | None,
-                 on_change: Callable[[Any, Any], object] | None, health: Callable[[], object] | None) -> None:
+                 on_change: Callable[[Any, Any], object] | None, health: _HealthCheck | None) -> None:
         self._name, self._spawn = name, spawn
         self._validate, self._health = validate, health
         self._on_change: Callable[[Any, Any], object] | None = None
@@ -177,6 +213,8 @@ class Config:
     def _start(self) -> None:
         with contextlib.suppress(IndexError):  # another thread has started it
             self._unstarted.pop()
+            if not self._child and (processes := sys.modules.get("multiprocessing")) and processes.parent_process():
+                processes.util.Finalize(None, self.close, exitpriority=0)  # its forked children never leave the `with` block
             thread = threading.Thread(target=self._follow, args=(os.getpid(),), name=f"conclave {self._name}", daemon=True)
             thread.start()
             self._thread = thread
@@ -207,20 +245,16 @@ class Config:
                     time.sleep(RESTART_DELAY)
 
     def _answer(self, child: _Child, fields: list[str]) -> None:
-        failure = ""
-        if self._closed or fields[0] not in ("validate", "apply", "check"):
+        if self._closed:
             return
-        try:
-            if fields[0] == "apply":
-                self._apply(int(fields[1]), fields[2])
-            elif fields[0] == "check" and self._failure:
-                failure = self._failure
-            else:
-                result = _call(self._health) if fields[0] == "check" else _call(self._validate, json.loads(fields[2]))
-                failure = "the function returned False" if result is False else ""
-        except (Exception, SystemExit) as error:
-            LOG.debug("`%s` failed for %r", fields[0], self._name, exc_info=True)
-            failure = f"{type(error).__name__}: {error}"
+        if fields[0] == "validate":
+            failure = _failure_of(self._validate, json.loads(fields[2]))
+        elif fields[0] == "apply":
+            failure = _failure_of(self._apply, int(fields[1]), fields[2])
+        elif fields[0] == "check":
+            failure = self._failure or (self._health.failure() if self._health else "")
+        else:
+            return
         child.send("failed " + quote(str(failure)[:2000], errors="replace") if failure else "ok")
 
     def _apply(self, version: int, text: str) -> None:

@@ -127,6 +127,19 @@ TEST_F(RolloutEvidenceTest, OneFailedCheckAndASlowStartOnlyDelayIt) {
   EXPECT_EQ(Anomaly(), "");
 }
 
+TEST_F(RolloutEvidenceTest, AHealthyInstanceDoesNotCoverForOneThatKeepsFailing) {
+  Start(1, Always);
+  Start(1, [](int n, int checks) { return n == 1 || checks % 30 != 29; });
+  Stage(R"({"n": 2})", {100});
+  EXPECT_THAT(Outcome(), HasSubstr("s1 failing"));
+}
+
+TEST_F(RolloutEvidenceTest, TheFailedChecksOfEarlierStagesAreForgotten) {
+  Start(1, [](int n, int checks) { return n == 1 || checks % 60 != 10; });
+  Stage(R"({"n": 2})", {10, 20, 30, 40, 50});
+  EXPECT_EQ(Outcome(), "");
+}
+
 TEST_F(RolloutEvidenceTest, InstancesThatWereDownBeforeAreNeitherFailuresNorEvidence) {
   Start(9, [](int, int) { return false; });
   EXPECT_EQ(StateOf("s0"), "failing");

@@ -22,7 +22,7 @@ from e2e.support import spring
 from e2e.support.nginx import nginx_command, nginx_configuration
 from e2e.support.settings import SERVER
 
-RESTART_DELAY_S = 1.5  # longer than the interval of the checks, and shorter than three of them
+RESTART_DELAY_S = 1  # as with supervisord
 
 
 class Supervisor(threading.Thread):
@@ -70,7 +70,7 @@ class Fleets(ServiceTest):
         return publisher.output()
 
     def render(self, file, port, *flags):
-        self.start("render", self.NAME, "--to", str(file), "--instance", str(port), "--health-interval", "1s",
+        self.start("render", self.NAME, "--to", str(file), "--instance", str(port),
                    "--health-check", f"curl -fsS --noproxy '*' 127.0.0.1:{port}", *flags).expect("wrote version 1")
 
     def check_fleet(self, prepare, on_due=None):

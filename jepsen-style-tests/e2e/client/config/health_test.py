@@ -25,6 +25,13 @@ class Health(ReaderTest):
         pathlib.Path("down").unlink()
         self.wait_state("applied", 1)
 
+    def test_a_host_whose_reload_has_always_failed_does_not_abandon_a_rollout(self):
+        self.publish(1)
+        for instance, reload, state in (("a", "true", "applied"), ("b", "false", "failing")):
+            self.start("render", "app", "--to", instance, "--instance", instance, "--reload", reload)
+            self.wait_state(state, 1)
+        self.publish(2, "--stages", "100", "--bake", "0s")
+
     def test_watch_exits_when_its_consumer_has_gone(self):
         self.publish(1)
         with subprocess.Popen([CTL, "config", "watch", "app", "--instance", "a"], env=self.tool.environment, stdout=subprocess.PIPE) as watch:

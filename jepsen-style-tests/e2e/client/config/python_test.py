@@ -63,7 +63,7 @@ class Quick(ServiceTest):
         self.publish([1])
         self.assertIn("got [1] 1", self.ended(show.format("cache_dir='cache'")))
         self.publish([2])
-        self.assertIn("got [1] 1", self.ended(show.format("cache_dir='cache', validate=lambda value: value != [2]")))
+        self.assertIn("got [1] 1", self.ended(show.format("cache_dir='cache', validate=lambda value: 2 - value[0]")))
         self.cluster.kill()
         self.assertIn("got [1] 1", self.ended(show.format("cache_dir='cache', env={'ETCDCTL_COMMAND_TIMEOUT': '100ms'}")))
 
@@ -84,6 +84,22 @@ class Quick(ServiceTest):
         wait_until(lambda: not exists(helper), HANG_LIMIT_S, "the child to exit")
         self.publish(2)
         wait_until(lambda: "worker has 2" in service.output(), HANG_LIMIT_S, "the worker to get the value")
+
+    def test_a_child_of_multiprocessing_leaves_in_good_order(self):
+        self.publish(1)
+        self.python("import multiprocessing; c = conclave.config('checkout')\ndef work():\n    while c.value != 2: time.sleep(0.01)\n"
+                    "multiprocessing.Process(target=work).start(); time.sleep(999)")
+        wait_until(lambda: len(self.instances()) == 2, HANG_LIMIT_S, "both processes to report")
+        self.publish(2)
+        self.program(CTL, "watch", "--prefix", "config.seen/", "--rev", "1").expect('"left"')
+
+    def test_the_old_value_returns_while_the_health_function_blocks(self):
+        self.publish(0)
+        service = self.python("seen = [0]\nconclave.config('checkout', health=lambda: time.sleep(seen[-1]), health_retries=1,\n"
+                              "    on_change=lambda _, new: (seen.append(new), print(seen))); time.sleep(999)")
+        self.wait_state("applied", 1)
+        self.publish(999, *ONE_STAGE, status=1)
+        service.expect("[0, 999, 0]")
 
     def test_an_unexpected_line_is_an_error(self):
         done = subprocess.run([CTL, "config", "reader", "checkout"], env=self.tool.environment, input="hello\n", text=True,
