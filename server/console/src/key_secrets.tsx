@@ -11,7 +11,18 @@ import { usePermissions } from "./permissions";
 import { Notice } from "./ui";
 
 /** The keys with the texts of a configuration: its document and layers, its rollout, and the entries of its history. */
-const KEY_WITH_TEXTS = /^(?:config\/|config\.stage\/|config\.log\/(?=.*@))([^@]+)/;
+const KEY_WITH_TEXTS = /(?:config\/|config\.stage\/|config\.log\/(?=.*@))(?=([^@]+))/g;
+/** A key that could have more schemas than this is hidden without asking for them. */
+const SCHEMAS_MAX = 8;
+
+/** Returns the keys where the key's schema may be. A namespace is any prefix, and both it and a name may contain "config/". */
+function schemaKeysOf(key: Bytes): Bytes[] {
+  const schemaKeys: Bytes[] = [];
+  for (const match of key.matchAll(KEY_WITH_TEXTS)) {
+    if (schemaKeys.push(`${key.slice(0, match.index)}config.schema/${match[1]}`) > SCHEMAS_MAX) break;
+  }
+  return schemaKeys;
+}
 
 /** The questions in progress, by the key of the schema. The lines of a list share them. */
 const asking = new Map<Bytes, Promise<boolean>>();
@@ -30,9 +41,10 @@ type Secrecy = "none" | "secrets" | "asking" | "unknown";
 
 /** Returns whether the key belongs to a configuration with secrets. A schema that the user may not read does not count. */
 function useSecrecy(key: Bytes): Secrecy {
-  const name = KEY_WITH_TEXTS.exec(key)?.[1];
-  const schemaKey = `config.schema/${name}`;
-  const applies = usePermissions().canRead(singleKey(schemaKey)) && name !== undefined;
+  const permissions = usePermissions();
+  const possible = schemaKeysOf(key);
+  const schemaKeys = possible.filter((each) => permissions.canRead(singleKey(each)));
+  const applies = schemaKeys.length > 0 && possible.length <= SCHEMAS_MAX;
   const [answer, setAnswer] = useState<{ key: Bytes; secrecy: Secrecy } | null>(null);
   useEffect(() => {
     if (!applies) return undefined;
@@ -40,14 +52,15 @@ function useSecrecy(key: Bytes): Secrecy {
     const finish = (secrecy: Secrecy): void => {
       if (!isOver) setAnswer({ key, secrecy });
     };
-    hasSecrets(schemaKey).then(
-      (has) => finish(has ? "secrets" : "none"),
+    Promise.all(schemaKeys.map(hasSecrets)).then(
+      (has) => finish(has.includes(true) ? "secrets" : "none"),
       () => finish("unknown"),
     );
     return () => {
       isOver = true;
     };
-  }, [key, applies]);
+  }, [key, schemaKeys.length]);
+  if (possible.length > SCHEMAS_MAX) return "unknown";
   if (!applies) return "none";
   return answer?.key === key ? answer.secrecy : "asking";
 }

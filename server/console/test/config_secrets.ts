@@ -79,7 +79,12 @@ async function showsNothingIfMaskingFails(page: Page): Promise<void> {
 }
 
 async function asksOnTheKeysScreen(page: Page): Promise<void> {
-  for (const key of [`config.log/${NAME}@0000000001`, `config/${NAME}`]) {
+  const namespaces = ["team/", "team-", "app/config/"];
+  for (const namespace of namespaces) {
+    await post("kv/put", { key: btoa(`${namespace}config.schema/db.yaml`), value: btoa(SCHEMA) });
+    await post("kv/put", { key: btoa(`${namespace}config/db.yaml`), value: btoa(textOf("hunter1", 1)) });
+  }
+  for (const key of [`config.log/${NAME}@0000000001`, `config/${NAME}`, ...namespaces.map((each) => `${each}config/db.yaml`)]) {
     await page.evaluate((hash) => (location.hash = hash), `#/keys?key=${encodeURIComponent(key)}`);
     await see(page.getByRole("article", { name: key }), "This key belongs to a configuration with secrets");
     await assertNoSecret(page);
