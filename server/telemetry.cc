@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/version.h"
+#include "server/api/configuration/staged_rollouts.h"
 #include "server/api/leases/lease_limit.h"
 #include "server/config/validate.h"
 #include "server/logging/log.h"
@@ -110,6 +111,7 @@ Telemetry::Telemetry(const ServerConfig& config, const DispatchTable& methods, c
       slow_requests_(lane, config.warning_unary_request_duration, WarnOfSlowRequest) {
   grpc_.WarnOfSlow(&slow_requests_);
   AddProcessMetrics(registry_);
+  AddRolloutMetrics(registry_, KeepCountingRollouts(*node));
   grpc_.Observe("/etcdserverpb.Maintenance/Defragment", server_.defragment_seconds());
   storage_->member.wal->SetSyncObserver([this](Duration elapsed, uint64_t entries) {
     server_.OnWalSync(elapsed, entries);

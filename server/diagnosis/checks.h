@@ -14,6 +14,9 @@ namespace conclave::server::diagnosis {
 // Runs all checks. Returns the response without its header and its members.
 conclavepb::DiagnosisResponse Diagnose(const ClusterFacts& facts);
 
+// Returns why the rollout does not advance, or an empty string.
+std::string StallOf(const RolloutFacts& rollout, int64_t now_seconds);
+
 // ---- For the checks. ----
 
 using health::Check;
@@ -33,7 +36,7 @@ std::vector<Check> ContainmentChecks(const ClusterFacts& facts,
 std::vector<Check> SecurityChecks(const ClusterFacts& facts);
 // Returns the check "zookeeper", which finds listeners that serve no client.
 Check ZooKeeperCheck(const ClusterFacts& facts);
-// Returns the check "rollouts", which finds rollouts that have stopped or do not advance.
+// Returns the check "rollouts", which finds rollouts that do not advance and instances that fail.
 Check RolloutCheck(const ClusterFacts& facts);
 
 // Returns the spares that the members have reported, without vitals. Returns none without TLS.

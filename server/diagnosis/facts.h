@@ -57,9 +57,18 @@ struct RolloutFacts {
   int64_t bake_seconds = 0;       // of all stages up to the current one
 };
 
+// The instances of one configuration that report a failure.
+struct FailedInstances {
+  std::string name = {};    // of the configuration
+  bool is_readable = true;  // the caller may read the reports
+  int64_t failing = 0;
+  int64_t rejected = 0;
+};
+
 struct Rollouts {
   std::vector<RolloutFacts> found = {};
-  bool is_complete = true;  // all stages were read
+  std::vector<FailedInstances> failures = {};  // with or without a rollout
+  bool is_complete = true;                     // all stages and reports were read
 };
 
 struct ClusterFacts {

@@ -1,4 +1,5 @@
-// The check "rollouts", which finds rollouts that have stopped or do not advance. A pure function.
+// The check "rollouts", which finds rollouts that do not advance, and instances that fail with
+// their configuration. Pure functions.
 #include <fmt/format.h>
 
 #include <cstdint>
@@ -16,16 +17,40 @@ constexpr int64_t kControllerStartSeconds = 10;
 constexpr int64_t kOverdueSeconds = 60;
 constexpr int64_t kRolloutFindingsMax = 20;
 
-// Returns why the rollout does not advance, or an empty string.
+// Leaves out the instances' reasons, because they may quote values.
+void AddFailedInstances(const Rollouts& rollouts, Check& check) {
+  constexpr char kRemedy[] =
+      "`conclavectl config status NAME` shows the instances and their reasons to a user who may "
+      "read the configuration. Fix the instances, or publish a version that they accept.";
+  int64_t named = 0;
+  for (const FailedInstances& failed : rollouts.failures) {
+    if (!failed.is_readable || named == kRolloutFindingsMax) continue;
+    ++named;
+    AddFinding(check, health::kNotice, "",
+               fmt::format("Instances of {} report failures: {} failing, {} rejected.", failed.name,
+                           failed.failing, failed.rejected),
+               kRemedy);
+  }
+  if (const int64_t unnamed = std::ssize(rollouts.failures) - named; unnamed > 0) {
+    AddFinding(check, health::kNotice, "",
+               fmt::format("Instances of {} report failures.",
+                           Counted(unnamed, named == 0 ? "configuration" : "more configuration")),
+               kRemedy);
+  }
+}
+
+}  // namespace
+
 std::string StallOf(const RolloutFacts& rollout, int64_t now_seconds) {
+  // A stopped rollout may keep its controller, which abandons it if instances fail.
+  if (!rollout.stopped.empty()) {
+    return fmt::format("has stopped at {} %: {}", rollout.percent, rollout.stopped);
+  }
   const int64_t age = now_seconds - rollout.published_seconds;
   if (rollout.has_controller) {
     if (rollout.is_baking || age <= rollout.bake_seconds + kOverdueSeconds) return "";
     return fmt::format("is overdue at {} %, and its stage lacks evidence from instances",
                        rollout.percent);
-  }
-  if (!rollout.stopped.empty()) {
-    return fmt::format("has stopped at {} %: {}", rollout.percent, rollout.stopped);
   }
   // The publisher's clock may be ahead.
   if (std::abs(age) <= kControllerStartSeconds) return "";
@@ -33,11 +58,9 @@ std::string StallOf(const RolloutFacts& rollout, int64_t now_seconds) {
                      rollout.percent);
 }
 
-}  // namespace
-
 Check RolloutCheck(const ClusterFacts& facts) {
   const Rollouts& rollouts = facts.rollouts;
-  if (rollouts.found.empty() && rollouts.is_complete) {
+  if (rollouts.found.empty() && rollouts.failures.empty() && rollouts.is_complete) {
     return Skipped("rollouts", "No configuration is being rolled out.");
   }
   Check check = Passed(
@@ -65,9 +88,10 @@ Check RolloutCheck(const ClusterFacts& facts) {
                "Run `conclavectl config list` and `conclavectl config status NAME` as a user who "
                "may read the configurations.");
   }
+  AddFailedInstances(rollouts, check);
   if (!rollouts.is_complete) {
     if (check.findings.empty()) check.result = health::Result::kUnknown;
-    check.summary = fmt::format("{} could not read all rollouts.", facts.own_name);
+    check.summary = fmt::format("{} could not read all rollouts and reports.", facts.own_name);
   }
   return check;
 }

@@ -10,6 +10,7 @@
 #include "server/metrics/probe_metrics.h"
 #include "server/metrics/process_metrics.h"
 #include "server/metrics/registry.h"
+#include "server/metrics/rollout_metrics.h"
 #include "server/metrics/server_metrics.h"
 #include "server/metrics/tls_metrics.h"
 #include "server/metrics/waiting_metrics.h"
@@ -56,6 +57,7 @@ std::vector<MetricFamily> AllMetricFamilies() {
   });
   ProbeMetrics(registry).OnCheck("readyz", "serializable_read", true);
   AddProcessMetrics(registry);
+  AddRolloutMetrics(registry, std::make_shared<RolloutCounts>());
   AddWaitingMetrics(registry, [] { return false; });
   AddTlsMetrics(
       registry,

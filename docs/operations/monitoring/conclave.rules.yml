@@ -272,6 +272,23 @@ groups:
           summary: "{{ $labels.instance }} cannot use its TLS files, and keeps the previous ones"
           description: "It cannot restart, and misses a CA rotation. conclavectl doctor and the member's log name the file."
 
+      - alert: ConclaveRolloutStuck
+        expr: >-
+          sum by (job, namespace, cluster) (conclave_config_rollouts{state!="running"} and on (job, instance) etcd_server_is_leader == 1) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A rollout on {{ or $labels.cluster $labels.job }} does not advance"
+          description: "It blocks other changes of its configuration. conclavectl doctor names it. Resume it or roll it back (docs/guides/configuration.md)."
+      - alert: ConclaveConfigInstancesFailing
+        expr: >-
+          sum by (job, namespace, cluster) (conclave_config_failed_instances and on (job, instance) etcd_server_is_leader == 1) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} instances reject or fail with their configuration from {{ or $labels.cluster $labels.job }}"
+          description: "conclavectl doctor names the configuration, and conclavectl config status shows the reasons."
+
       - alert: ConclaveLogLinesDropped
         expr: increase(conclave_log_lines_dropped_total[15m]) > 0
         labels: {severity: info}

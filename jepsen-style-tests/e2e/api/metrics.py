@@ -3,6 +3,7 @@
     python3 -m e2e metrics
 """
 
+import json
 import re
 import sys
 from typing import Callable
@@ -50,6 +51,24 @@ def operations(member: Member) -> None:
             member.metric(name)
 
 
+def configurations(member: Member) -> None:
+    with rpc.Connection(f"127.0.0.1:{member.client_port}") as connection:
+        def put(key: str, **value: object) -> int:
+            return int(connection.call("KV.Put", key=key.encode(), value=json.dumps(value).encode()).header.revision)
+
+        for name, stopped in (("baking", ""), ("paused", ""), ("guarded", "no evidence"), ("restored", "a restore")):
+            put(f"config.stage/{name}", base=put(f"config/{name}"), documents={}, version=2, percent=10, below=1000, steps=[10], bake_s=300,
+                fail_percent=5, only={}, stopped=stopped)
+        for name in ("baking", "guarded"):
+            put(f"config.conductor/{name}/1", percent=10, bake_ends_ms=2**60)
+        for process, state in (("app@a/1", "failing"), ("app@a/2", "failing"), ("app@b/3", "rejected"), ("app@c/4", "applied"), ("web@a/1", "failing")):
+            put(f"config.seen/{process}", version=1, state=state, reason="failing")
+    expected = {'rollouts{state="running"} 1', 'rollouts{state="stalled"} 1', 'rollouts{state="stopped"} 2',
+                'failed_instances{state="failing"} 2', 'failed_instances{state="rejected"} 1', "scan_complete 1"}
+    wait_until(lambda: set(re.findall(r"^conclave_config_(.*)", exchange(member.http_connection(), "/metrics")[1], re.MULTILINE)) == expected,
+               HANG_LIMIT_S, "the counts of rollouts and instances")
+
+
 def documented(member: Member) -> None:
     """Every series is on the page, also those that only a whole server has."""
     with open(REPOSITORY / "docs/reference/metrics.md", encoding="utf-8") as page:
@@ -84,6 +103,7 @@ def paused_leader(cluster: Cluster) -> None:
 def main() -> int:
     with Cluster(Binary.of(SERVER), size=3, steady=True) as cluster:
         operations(cluster.leader())
+        configurations(cluster.leader())
         documented(cluster.leader())
     with Cluster(Binary.of(SERVER), size=3) as cluster:
         paused_leader(cluster)

@@ -152,6 +152,15 @@ TEST_F(RolloutServiceTest, DoctorNamesAStoppedRolloutOnlyToItsReaders) {
   EXPECT_EQ(Diagnosed(), "No configuration is being rolled out.");
 }
 
+TEST_F(RolloutServiceTest, DoctorNamesFailedInstancesOnlyToTheirReaders) {
+  EnableAuth();
+  Auth<etcdserverpb::AuthRoleAddRequest>("RoleAdd", "name: 'eve'");
+  AddUser("eve");
+  EXPECT_EQ(Put("config.seen/app@a/1", R"({"version":1,"state":"failing"})"), absl::OkStatus());
+  EXPECT_EQ(Diagnosed("bob"), "Instances of app report failures: 1 failing, 0 rejected.");
+  EXPECT_EQ(Diagnosed("eve"), "Instances of 1 configuration report failures.");
+}
+
 TEST_F(RolloutServiceTest, DoctorReportsAStageThatLacksEvidence) {
   Begin("ada", /*force=*/false);
   api_.Run(Seconds(30));

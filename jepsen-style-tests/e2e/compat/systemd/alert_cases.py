@@ -21,6 +21,10 @@ def listener(instance: str, serving: str, cluster: str = "a", has_leader: str = 
     return target(instance, cluster, up=UP, conclave_version=UP, etcd_server_has_leader=has_leader, conclave_zookeeper_serving=serving)
 
 
+def config_count(name: str, state: str, samples: str = UP, instance: str = "leader-a") -> Series:
+    return leader("a") | {f'conclave_config_{name}{{job="pods",cluster="a",instance="{instance}",state="{state}"}}': samples}
+
+
 # This cluster is part of every case. It must hide no alert of cluster "a".
 HEALTHY = leader("b") | listener("m-b", UP, "b") | target("agent-b", "b", up=UP, conclave_backup_restorable_timestamp_seconds=UP)
 LEADERLESS = target("m1", up=UP, conclave_version=UP, etcd_server_has_leader=DOWN)
@@ -43,6 +47,12 @@ CASES: dict[str, tuple[Series, str]] = {
     "puts are rejected": (
         leader("a") | {'grpc_server_handled_total{job="pods",cluster="a",instance="leader-a",grpc_method="Put",grpc_code="Unknown"}': "0+9x20"},
         "WritesFail"),
+    "a rollout runs": (config_count("rollouts", "running"), ""),
+    "a rollout has stopped": (config_count("rollouts", "stopped"), "RolloutStuck"),
+    "a rollout is stalled": (config_count("rollouts", "stalled"), "RolloutStuck"),
+    "a lagging member has an old rollout": (config_count("rollouts", "stalled", instance="m1"), ""),
+    "an instance rejects its configuration": (config_count("failed_instances", "rejected"), "ConfigInstancesFailing"),
+    "an instance has just begun to fail": (config_count("failed_instances", "failing", "0x17 1x2"), ""),
     "a spare is ready": (leader("a") | target("s1", up=UP, conclave_waiting_as_spare=UP), ""),
     "a spare is locked out": (leader("a") | target("s1", up=UP, conclave_waiting_as_spare=FAILS), "NodeWaiting"),
     "a member is cut off": (leader("a") | LEADERLESS, "MemberWithoutLeader"),
