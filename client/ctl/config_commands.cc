@@ -15,7 +15,6 @@
 #include "client/ctl/config/texts.h"
 #include "client/ctl/terminal_text.h"
 #include "client/documents/keys.h"
-#include "client/documents/store/history.h"
 #include "client/documents/text/format.h"
 
 namespace conclave::ctl {
@@ -129,19 +128,7 @@ class Rollback : public ChangingCommand {
       Warn(fmt::format("{} is deleted, because version {} does not have it", document,
                        result->restores));
     }
-    if (version == 0 && result->changed) WarnIfAlreadyAbandoned(tool.client(), *result);
     return Report(tool, *result);
-  }
-
- private:
-  // A user who has seen a rollout fail may not know that the instances have left it already.
-  static void WarnIfAlreadyAbandoned(const Client& client, const ConfigResult& result) {
-    const auto entry = client.Get(config::LogEntryKey(result.name, result.version - 1)).Wait();
-    if (!entry.ok() || !entry->has_value() || config::EntryOf(**entry).abandoned.empty()) return;
-    Warn(
-        fmt::format("the rollout of version {} was abandoned already, so this rollback removes "
-                    "the version that was in force before it",
-                    result.version - 1));
   }
 };
 

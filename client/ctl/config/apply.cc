@@ -1,6 +1,7 @@
 // `config apply`: makes the store match a folder. It shows the differences and publishes them in
 // one transaction, which fails if one of these configurations has changed in between.
-// It rejects texts that would undo an emergency change or repeat an abandoned rollout.
+// It rejects texts that would undo an emergency change or repeat an abandoned rollout, and a folder
+// that reverts its own rollout in progress.
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
@@ -16,12 +17,14 @@
 #include "client/ctl/config/changing_command.h"
 #include "client/ctl/config/commands.h"
 #include "client/ctl/config/folder.h"
+#include "client/ctl/config/folder_rollouts.h"
 #include "client/ctl/config/regressions.h"
 #include "client/ctl/config/schema_file.h"
 #include "client/ctl/config/stage_flags.h"
 #include "client/ctl/config/stored.h"
 #include "client/ctl/terminal_text.h"
 #include "client/documents/keys.h"
+#include "client/documents/store/draft.h"
 #include "client/documents/store/tally.h"
 #include "client/documents/text/format.h"
 
@@ -68,6 +71,7 @@ class FolderPlan {
       const std::string stem = SchemaStem(file);
       if (stem.empty() || AddSchema(prefix_ + stem, path, refs)) continue;
       files.skipped[file] = "a schema without a document of the same name";
+      unused_schemas_.push_back(path);
     }
   }
 
@@ -99,6 +103,23 @@ class FolderPlan {
   }
 
   const std::map<std::string, config::Reading>& stored() const { return stored_; }
+
+  // Returns the schemas that a renamed document may have left behind: those of pruned documents,
+  // and schema files without a document.
+  config::Secrets SecretsLeftBehind(const std::vector<std::string>& refs) const {
+    config::Secrets secrets;
+    for (const auto& [name, reading] : stored_) {
+      if (!files_.contains(name)) secrets.AddSchema(SchemaOf(reading));
+    }
+    for (const std::string& path : unused_schemas_) {
+      try {
+        secrets.AddSchema(ReadSchemaFile(path, refs));
+      } catch (const Failure&) {
+        continue;  // a skipped file need not be valid
+      }
+    }
+    return secrets;
+  }
 
   // Returns validation errors with the names of files, and with advice in the flags of `apply`.
   absl::Status Explained(const absl::Status& status) const {
@@ -209,6 +230,7 @@ class FolderPlan {
   std::map<std::string, std::string> relative_paths_;  // as files_, but within the folder
   std::map<std::string, std::string> files_;           // the path of each document and layer
   std::map<std::string, config::Reading> stored_;
+  std::vector<std::string> unused_schemas_;  // paths
 };
 
 std::string DiffOfResult(const ConfigResult& result, const config::Reading& stored,
@@ -276,6 +298,23 @@ void CheckOneRollout(const std::vector<ConfigResult>& changes) {
   }
 }
 
+// Returns the configurations whose rollouts the folder reverts. Fails if there is one, unless the
+// update is an emergency change, which abandons them.
+std::set<std::string> CheckReverts(const FolderPlan& plan, const ConfigUpdate& update) {
+  std::set<std::string> names;
+  std::string errors;
+  for (const auto& [name, stored] : plan.stored()) {
+    if (!RevertsFolderRollout(stored, update)) continue;
+    names.insert(name);
+    errors += fmt::format(
+        "{0}: the folder reverts a change that an earlier apply is still rolling out; abandon it "
+        "with `conclavectl config rollback {0}`\n",
+        name);
+  }
+  if (names.empty() || update.emergency) return names;
+  throw Failure(kError, VisibleLines(errors) + "Nothing is published.");
+}
+
 class ConfigApply : public ChangingCommand {
  public:
   void AddFlags(Flags& flags) override {
@@ -327,26 +366,70 @@ class ConfigApply : public ChangingCommand {
     for (const auto& [name, schema] : update.schemas) {
       update.based_on_schemas[name] = SchemaOf(plan.Stored(name));
     }
-    return ShowAndPublish(tool, std::move(update), plan);
+    const std::set<std::string> reverted = CheckReverts(plan, update);
+    for (const auto& [name, stored] : plan.stored()) {
+      const auto stage = stages_.staged() ? TakeRepeatedRollout(stored, update) : std::nullopt;
+      if (!stage) continue;
+      for (const ConfigResult& other : Validate(tool, update, plan)) {
+        if (other.changed || other.schema_changed) FailConfig(config::Conflict(stored));
+      }
+      return FollowAgain(tool, name, *stage);
+    }
+    return ShowAndPublish(tool, std::move(update), plan, reverted);
   }
 
  private:
-  int ShowAndPublish(Tool& tool, ConfigUpdate update, FolderPlan& plan) const {
+  int FollowAgain(Tool& tool, const std::string& name, const config::Stage& stage) const {
+    const ConfigResult result{.name = name, .version = stage.version.number, .changed = true};
+    const std::string rollout = fmt::format("{}: the rollout of version {}", name, result.version);
+    // Following would resume it, which a job that merely runs again must not decide.
+    if (!stage.stopped.empty()) {
+      throw Failure(kError, Visible(rollout + " has stopped: " + stage.stopped),
+                    RolloutAdvice(Visible(name)));
+    }
+    if (!WantsJson(tool)) {
+      Print(Visible(rollout) + " already has these texts, and keeps its stages\n");
+    }
+    if (!dry_run_) return stages_.Follow(tool, result);
+    return WantsJson(tool) ? Report(tool, std::vector{result}) : kDone;
+  }
+
+  void ShowDiffs(Tool& tool, const std::vector<ConfigResult>& changes, const ConfigUpdate& update,
+                 FolderPlan& plan) const {
+    std::optional<config::Secrets> left_behind;
+    for (const ConfigResult& result : changes) {
+      const config::Reading& stored = plan.Stored(result.name);
+      ConfigResult masked = MaskedResult(tool.client(), update, result);
+      if (result.before.empty() && !stored.schema && !result.schema_changed &&
+          !update.show_secrets) {
+        if (!left_behind) left_behind = plan.SecretsLeftBehind(refs_);
+        left_behind->MaskChange(masked.before, result.format, masked.after, result.format);
+        if (std::ranges::any_of(masked.after, [](const auto& each) {
+              return each.second.find(config::kSecretMaskStart) != std::string::npos;
+            })) {
+          Warn(result.name +
+               " may hold secrets, but has no schema to mask them from now on; if you renamed its "
+               "file, rename the schema too");
+        }
+      }
+      PrintText(DiffOfResult(masked, stored, update));
+    }
+  }
+
+  int ShowAndPublish(Tool& tool, ConfigUpdate update, FolderPlan& plan,
+                     const std::set<std::string>& reverted) const {
     std::vector<ConfigResult> changes;
     std::size_t unchanged = 0;
     for (ConfigResult& result : Validate(tool, update, plan)) {
-      if (!result.changed && !result.schema_changed) {
+      if (!result.changed && !result.schema_changed && !reverted.contains(result.name)) {
         for (const std::string& warning : result.warnings) Warn(warning);
         if (result.abandoned_version != 0) Warn(result.name + ": its rollout continues");
         ++unchanged;
         continue;
       }
-      if (!WantsJson(tool)) {
-        const ConfigResult masked = MaskedResult(tool.client(), update, result);
-        PrintText(DiffOfResult(masked, plan.Stored(result.name), update));
-      }
       changes.push_back(std::move(result));
     }
+    if (!WantsJson(tool)) ShowDiffs(tool, changes, update, plan);
     KeepOnlyChanges(changes, update);
     WarnOfFormatChanges(tool, update);
     CheckRegressions(tool, changes, update.emergency);
@@ -366,8 +449,10 @@ class ConfigApply : public ChangingCommand {
       return kDone;
     }
     if (split_) return PublishInBatches(tool, update, plan);
-    const std::vector<ConfigResult> results = Apply(tool, std::move(update));
-    return stages_.staged() ? stages_.Follow(tool, results.front()) : Report(tool, results);
+    if (!stages_.staged()) return Report(tool, Apply(tool, std::move(update)));
+    const ConfigResult started = StartFolderRollout(tool.client(), update);
+    PrintWarnings(tool, update, {started});
+    return stages_.Follow(tool, started);
   }
 
   // Returns the results of a dry run. Fails with the validation errors of all files.

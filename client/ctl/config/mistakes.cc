@@ -155,6 +155,21 @@ void WarnOfOverridingLayers(const ConfigResult& result, const std::string& point
                    pointer.empty() ? "the text" : pointer, config::ShortList(layers)));
 }
 
+// Spring merges application-prod.yml into application.yml, which Conclave does only for a layer.
+void WarnOfProfileFile(const std::string& name) {
+  constexpr std::string_view kStart = "application-";
+  const std::size_t file = name.rfind('/') + 1;
+  const std::string_view format = config::FormatOfExtension(name);
+  if (!name.substr(file).starts_with(kStart)) return;
+  if (format != config::kYamlFormat && format != config::kPropertiesFormat) return;
+  std::string layer = name.substr(file);
+  layer[kStart.size() - 1] = '@';
+  Warn(
+      fmt::format("{} is named like a Spring profile, but becomes a separate configuration; for a "
+                  "layer, name the file {}",
+                  name, layer));
+}
+
 }  // namespace
 
 void WarnOfLikelyMistakes(const Client& client, const ConfigUpdate& update,
@@ -166,6 +181,7 @@ void WarnOfLikelyMistakes(const Client& client, const ConfigUpdate& update,
     if (!result.changed) continue;
     for (const auto& [document, text] : result.after) WarnOfLostContent(result, document);
     WarnOfLayers(client, result, update.force);
+    if (result.before.empty()) WarnOfProfileFile(result.name);
     if (!result.before.empty() || ++checked > kNewNamesCheckedMax) continue;
     if (!names) {
       names = NamesToSuggest(client, result.name);

@@ -13,8 +13,8 @@
 namespace conclave::ctl {
 
 // Warns if a text becomes empty or loses all of its keys, a new name or layer resembles an existing
-// one, no running instance reads a new layer, or a deleted text still has readers. The names in
-// update.based_on are intended, so no new name is compared with them.
+// one or a Spring profile, no running instance reads a new layer, or a deleted text still has
+// readers. The names in update.based_on are intended, so no new name is compared with them.
 void WarnOfLikelyMistakes(const Client& client, const ConfigUpdate& update,
                           const std::vector<ConfigResult>& results);
 

@@ -8,6 +8,7 @@
 #include "client/ctl/config/changing_command.h"
 #include "client/ctl/config/commands.h"
 #include "client/ctl/config/mistakes.h"
+#include "client/ctl/config/stage_flags.h"
 #include "client/ctl/config/texts.h"
 #include "client/documents/text/edit/set_value.h"
 #include "client/documents/text/format.h"
@@ -21,6 +22,7 @@ class Set : public ChangingCommand {
     ChangingCommand::AddFlags(flags);
     flags.Text("--type", type_,
                "string, number, boolean, null or json; by default that of the current value");
+    stages_.Add(flags);
   }
 
   int Run(Tool& tool, const Words& all) override {
@@ -29,12 +31,14 @@ class Set : public ChangingCommand {
       throw Failure(kBadArguments, "config set takes a name, a /POINTER and a value");
     }
     WantsJson(tool);
+    stages_.Check();
     const ConfigStore store(tool.client());
     std::minstd_rand random(std::random_device{}());
     // Setting one value does not depend on the others, so it is repeated after a conflict.
     for (int attempt = 1;; ++attempt) {
       const ConfigDetails details = ReadConfig(store, words[0].substr(0, words[0].find('@')));
-      const ConfigUpdate update = UpdateOf(details, words);
+      ConfigUpdate update = UpdateOf(details, words);
+      stages_.AddStages(tool, update);
       const auto results = store.Apply(update).Wait();
       if (results.ok()) {
         if (details.format == config::kEnvFormat) WarnOfEnvQuoting(words[2]);
@@ -45,6 +49,10 @@ class Set : public ChangingCommand {
         // An unset shell variable gives an empty word.
         if (words[2].empty() && type_.empty() && !words[1].empty() && results->front().changed) {
           Warn(fmt::format("{} of {} is now an empty string", words[1], words[0]));
+        }
+        if (stages_.staged()) {
+          if (results->front().changed) return stages_.Follow(tool, results->front());
+          Warn("no rollout is started, because the value is unchanged");
         }
         return Report(tool, results->front());
       }
@@ -99,6 +107,7 @@ class Set : public ChangingCommand {
   }
 
   std::string type_;
+  StageFlags stages_;
 };
 
 }  // namespace

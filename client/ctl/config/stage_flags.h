@@ -1,4 +1,4 @@
-// The flags with which `config publish` and `config apply` roll out a change in stages. One thread.
+// The flags with which `config publish`, `set` and `apply` roll out a change in stages. One thread.
 // The functions throw Failure.
 #pragma once
 

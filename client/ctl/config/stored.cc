@@ -61,7 +61,8 @@ std::map<std::string, config::Reading> ListConfigurations(const Client& client,
 config::Reading ReadStored(const Client& client, const std::string& name) {
   if (const absl::Status status = config::CheckName(name); !status.ok()) FailConfig(status);
   const std::vector<Keys> keys{config::DocumentKey(name), Keys::Prefix(config::LayersPrefix(name)),
-                               config::SchemaKey(name), config::LogKey(name)};
+                               config::SchemaKey(name), config::LogKey(name),
+                               config::StageKey(name)};
   Txn txn;
   for (const Keys& each : keys) txn.Then(GetOp(each));
   absl::StatusOr<TxnResult> result = client.Commit(std::move(txn)).Wait();
@@ -79,6 +80,8 @@ config::Reading ReadStored(const Client& client, const std::string& name) {
         reading.schema = std::move(pair);
       } else if (pair.key == config::LogKey(name)) {
         reading.log = std::move(pair);
+      } else if (pair.key == config::StageKey(name)) {
+        reading.stage = std::move(pair);
       } else {
         AddText(std::move(pair), reading);
       }

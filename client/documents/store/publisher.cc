@@ -215,8 +215,14 @@ Co<absl::StatusOr<ConfigLogEntry>> PreviousTarget(Backend& backend, const Readin
       [history = *std::move(entries), present,
        name = reading.name]() -> absl::StatusOr<ConfigLogEntry> {
         const ConfigLogEntry* previous = PreviousVersion(history, present);
-        if (previous != nullptr) return *previous;
-        return absl::NotFoundError(fmt::format("{} has no earlier version", name));
+        if (previous == nullptr) return absl::NotFoundError(name + " has no earlier version");
+        // A user who has seen a rollout fail may not know that the instances have left it already.
+        const auto good = std::ranges::find(history, "", &ConfigLogEntry::abandoned);
+        if (good == history.begin() || good->documents != present.documents) return *previous;
+        return absl::FailedPreconditionError(fmt::format(
+            "cannot roll back {}: the rollout of version {} was abandoned already, and version {} "
+            "is still in force; to undo that version too, roll back to version {} by its number",
+            name, history.front().number, good->number, previous->number));
       });
   absl::StatusOr<ConfigLogEntry> target = co_await search;
   co_return target;

@@ -24,7 +24,7 @@ struct RollbackOptions {
 };
 
 // Restores `version`. With 0 it abandons the rollout in progress, or else restores the previous
-// text (history.h).
+// text (history.h). FailedPrecondition: `version` is 0, and the last change was abandoned.
 Co<absl::StatusOr<ConfigResult>> Rollback(Backend& backend, std::string name, std::int64_t version,
                                           ConfigChange change, RollbackOptions options = {});
 

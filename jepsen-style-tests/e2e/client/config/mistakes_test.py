@@ -26,13 +26,13 @@ class FolderTest(commands_test.StoreTest):
         self.assertEqual(self.revision(), before)
         return said[said.index("Error: "):]
 
-    def stage(self, name, documents):
+    def stage(self, name, documents, **fields):
         """Leaves a rollout that no controller runs, as an earlier release does."""
         document = json.loads(self.tool.run("get", f"config/{name}", "-w", "json"))["kvs"][0]
         version = json.loads(self.config("history", name, "-w", "json"))[0]["version"] + 1
         self.tool.run("put", f"config.stage/{name}", json.dumps({
             "documents": documents, "time": "2026-01-01T00:00:00Z", "version": version, "base": document["mod_revision"],
-            "percent": 10, "below": 1000, "steps": [10], "bake_s": 300, "fail_percent": 5, "only": {}}))
+            "percent": 10, "below": 1000, "steps": [10], "bake_s": 300, "fail_percent": 5, "only": {}} | fields))
 
     def abandon(self, name, documents):
         self.stage(name, documents)
@@ -102,12 +102,75 @@ class AbandonedTest(FolderTest):
         self.publish("git/app.json", {"n": 1})
         self.publish("git/app.json", {"n": 2}, self.file("app@eu.json", {}))
         self.abandon("app", {"app": '{"n": 3}', "app@eu": "{}"})
-        said = self.config("rollback", "app")
-        self.assertIn("version 3 was abandoned already", said)
-        self.assertIn("app@eu is deleted", said)
+        self.assertRegex(self.config("rollback", "app", status=1), "version 3 was abandoned already.* to version 1 by its number")
+        self.assertEqual(self.config("get", "app", "/n"), "2\n")
+        self.assertIn("app@eu is deleted", self.config("rollback", "app", "1"))
         self.assertIn("version 2 (/n), which was rolled back", self.apply())
         self.assertIn("was abandoned", self.publish("app.json", {"n": 3}, "--dry-run"))
         self.assertIn("was abandoned", self.config("rollback", "app", "3"))
+
+    def test_a_rollback_undoes_a_direct_write_after_an_abandoned_rollout(self):
+        self.publish("app.json", {"n": 1})
+        self.abandon("app", {"app": '{"n": 2}'})
+        self.tool.run("put", "config/app", "{}")
+        self.assertIn("restores version 1", self.config("rollback", "app"))
+
+
+class RolloutInProgressTest(FolderTest):
+    SLOW = ("--stages", "50", "--bake", "1h", "--force")
+
+    def setUp(self):
+        super().setUp()
+        self.publish("git/app.json", {"n": 1})
+
+    def cancelled_apply(self):
+        with self.tool.start("config", "apply", str(self.folder / "git"), *self.SLOW) as job:
+            try:
+                read_until(job, "50 % of version")
+            finally:
+                job.kill()
+
+    def test_a_revert_fails_until_the_rollout_is_abandoned(self):
+        self.file("git/app.json", {"n": 2})
+        self.cancelled_apply()
+        self.file("git/app.json", {"n": 1})
+        self.file("git/web.json", {})
+        for words in ((), self.SLOW, ("--dry-run",), ("--split",), ("-w", "json")):
+            self.assertIn("config rollback app", self.apply(*words, status=1))
+        self.assertNotIn("web", self.listed())
+        self.config("rollback", "app")
+        self.apply()
+
+    def test_an_emergency_abandons_a_reverted_layer(self):
+        layer = self.file("git/app@eu.json", {"n": 2})
+        self.cancelled_apply()
+        os.remove(layer)
+        self.assertIn("config rollback app", self.apply(status=1))
+        self.assertIn("version 2 is abandoned", self.apply("--emergency"))
+
+    def test_the_rollout_of_another_command_or_folder_continues(self):
+        self.publish("app@eu.json", {})
+        text = (self.folder / "git/app.json").read_text()
+        for documents, update_id in (({"app": "{}"}, "1"), ({"app": text, "app@eu": '{"n": 2}'}, "apply-1")):
+            self.stage("app", documents, id=update_id)
+            self.assertIn("continues", self.apply())
+
+    def test_a_repeated_apply_follows_its_rollout(self):
+        self.file("git/app.json", '{"n": 2}')
+        self.stage("app", {"app": '{"n": 2}'}, stopped="restored")
+        self.assertIn("has stopped: restored", self.refused(*self.SLOW))
+        self.stage("app", {"app": '{"n": 2}'}, bake_s=0)
+        self.assertIn("already has these texts", self.apply(*self.SLOW, "--dry-run"))
+        other = self.file("git/web.json", {})
+        self.assertIn("is being rolled out", self.refused(*self.SLOW))
+        os.remove(other)
+        self.assertEqual(json.loads(self.apply(*self.SLOW, "-w", "json")), [{"name": "app", "version": 2, "changed": True, "rollout": "completed"}])
+
+    def test_set_rolls_out_a_value(self):
+        self.config("set", "app", "/n", "2", "--bake", "1s", status=128)
+        self.assertIn("nothing is published", self.config("set", "app", "/n", "2", "--stages", "50", status=1))
+        self.assertIn("all instances take it now", self.config("set", "app", "/n", "2", *AT_ONCE))
+        self.assertIn("no rollout is started", self.config("set", "app", "/n", "2", *AT_ONCE))
 
 
 class EmergencyTest(FolderTest):
@@ -254,6 +317,7 @@ class WarningsTest(commands_test.StoreTest):
         self.publish("app.properties", "a=1")
         self.assertIn("is read as properties, not as yaml", self.config("publish", "app.properties=" + self.file("app.yaml", "a: 2")))
         self.assertIn("from properties to text", self.publish("app.properties", "a=1", "--format", "text"))
+        self.assertIn("name the file application@prod.yml", self.publish("application-prod.yml", "a: 1"))
         self.assertIn("not a schema", self.publish("web.schema.json", {}))
         self.assertIn("no keyword", self.config("schema", "app.properties", self.file("values.json", {"port": 1})))
         self.assertIn("named like a layer", self.config("publish", "db=" + self.file("db@eu.json", {})))

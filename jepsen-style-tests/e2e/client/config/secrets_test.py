@@ -57,6 +57,11 @@ def diffs_are_masked(tool):
     (folder / "app.schema.json").unlink()
     write(tool, "app.json", "hunter3", 2)
     assert CHANGED in masked(tool, "apply", str(folder), "--prune", "--dry-run")
+    # A renamed file leaves its schema behind, in the folder or only in the store.
+    (folder / "app.env").rename(folder / "new.env")
+    assert "rename the schema too" in masked(tool, "apply", str(folder), "--dry-run")
+    (folder / "app.env.schema.json").unlink()
+    assert "rename the schema too" in masked(tool, "apply", str(folder), "--prune", "--dry-run")
 
 
 def the_guide_shows_the_real_diff(tool):
