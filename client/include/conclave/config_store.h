@@ -179,7 +179,8 @@ class ConfigStore {
   // Publishes the texts of an older version, and abandons a rollout in progress. With version 0 it
   // only abandons the rollout if there is one, and otherwise restores the previous text: repeated
   // calls walk back through the history. Returns the number of the version in force afterwards.
-  // NotFound: there is no such version. Otherwise it fails as Publish does.
+  // NotFound: there is no such version. FailedPrecondition: the version is 0, and the last change
+  // is a rollout that was abandoned already. Otherwise it fails as Publish does.
   Future<std::int64_t> Rollback(std::string_view name, std::int64_t version,
                                 ConfigChange change) const;
   // Works as Rollback does, and also returns the restored or abandoned version.
