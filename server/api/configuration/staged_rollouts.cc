@@ -83,7 +83,7 @@ std::optional<diagnosis::RolloutFacts> FactsOfStage(const kv::Latest& latest, st
       std::ranges::count_if(stage->steps, [&stage](int step) { return step <= stage->percent; });
   return diagnosis::RolloutFacts{
       .name = std::move(name),
-      .stopped = stage->stopped,
+      .stopped = state.stopped,
       .version = stage->version.number,
       .percent = stage->percent,
       .has_controller = !state.controller.empty(),

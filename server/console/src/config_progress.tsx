@@ -11,6 +11,7 @@ import { Failure, Notice } from "./ui";
 import { showSpan } from "./words";
 
 const PAUSED_MS = 4_000; // a controller may take this long to start
+const GUARDED = "; failures still abandon it"; // as in rollout_run.cc
 
 interface ProgressProps {
   name: string;
@@ -63,7 +64,10 @@ function Paused({ name, stage, mayResume, reason }: ProgressProps & { reason: st
   return (
     <Notice mood="warn" title={reason === "" ? "The rollout is paused, because no rollout controller is running" : "The rollout has stopped"}>
       {reason !== "" && <p class="break">Reason: {reason}.</p>}
-      <p>Instances in the stage keep the new version, and their failures do not abandon it. After a resume, the cluster advances it with your permissions.</p>
+      <p>
+        Instances in the stage keep the new version{reason.endsWith(GUARDED) ? "" : ", and their failures do not abandon it"}. After a resume, the cluster
+        advances it with your permissions.
+      </p>
       {mayResume && (
         <button type="button" disabled={action.busy} onClick={() => action.run(() => resume(name, stage.version.number))}>
           Resume rollout
