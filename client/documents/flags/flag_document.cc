@@ -124,6 +124,12 @@ std::vector<Warning> Warnings(std::string_view name, const Json& value) {
     const absl::StatusOr<RulePtr> rule = compiler.Compile(targeting, at);
     compiles = rule.ok();
     if (!compiles) continue;
+    const std::string constant = compiler.TakeConstantBucketing();
+    if (!constant.empty() && warnings.size() < kWarningsMax) {
+      warnings.push_back({.pointer = constant,
+                          .message = "the bucketing value is constant, so all users get the same "
+                                     R"(variant; to split by an attribute, write {"var": NAME})"});
+    }
     WarnOfMissingVariants(results.Of(*rule), variants, at, warnings);
   }
   return warnings;

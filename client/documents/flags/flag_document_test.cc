@@ -91,6 +91,12 @@ TEST(FlagDocumentTest, WarnsOfRulesThatCanReturnAMissingVariant) {
   EXPECT_THAT(WarningsOfRule(R"({"$ref": "absent"})"), testing::IsEmpty());
 }
 
+TEST(FlagDocumentTest, WarnsOfAConstantBucketingValue) {
+  EXPECT_THAT(WarningsOfRule(R"({"fractional": ["email", ["on", 1], ["off", 1]]})"),
+              testing::ElementsAre(testing::StartsWith(
+                  "/flags/f/targeting/fractional/0: the bucketing value is constant")));
+}
+
 // With a copy of the name for each branch, this would take 7.5 GB.
 TEST(FlagDocumentTest, BranchesShareALongName) {
   nlohmann::json document;

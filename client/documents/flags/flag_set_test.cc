@@ -93,7 +93,7 @@ TEST(FlagSetTest, RefusesRulesThatCannotBeEvaluated) {
       {R"({"$ref": "e"})", "/$ref: there is no evaluator \"e\""},
       {R"({"$ref": 1})", "/$ref: must be the name of an evaluator"},
       {R"({"fractional": []})", "/fractional: fractional does not take 0 arguments"},
-      {R"({"fractional": ["email", ["on", 1]]})",
+      {R"({"fractional": [5, ["on", 1]]})",
        "/fractional/0: must be a rule, such as {\"var\": \"email\"}, or [variant, weight]"},
       {R"({"fractional": [["on", 1], "off"]})", "/fractional/1: must be [variant, weight]"},
       {R"({"fractional": [["on", 1.5]]})",

@@ -297,7 +297,9 @@ absl::Status RuleCompiler::CompileFractional(const Json& arguments, const Place&
   const bool has_key = !arguments[0].is_array();
   if (has_key) {
     const Place at(place, 0);
-    if (!arguments[0].is_object()) {
+    if (arguments[0].is_string()) {
+      if (constant_bucketing_.empty()) constant_bucketing_ = at.Pointer();
+    } else if (!arguments[0].is_object()) {
       return at.Fault(R"(must be a rule, such as {"var": "email"}, or [variant, weight])");
     }
     absl::StatusOr<RulePtr> key = Compile(arguments[0], at, depth + 1);

@@ -6,6 +6,7 @@
 #include <map>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "absl/status/statusor.h"
 #include "client/documents/flags/place.h"
@@ -30,6 +31,9 @@ class RuleCompiler {
                                   std::size_t depth = 1);
   // Those that no flag uses have to be right, too.
   absl::Status CompileEvaluators();
+  // Returns the JSON pointer to the first constant bucketing value of a `fractional` that was
+  // compiled since the last call, or an empty string.
+  std::string TakeConstantBucketing() { return std::exchange(constant_bucketing_, {}); }
 
  private:
   struct Syntax;
@@ -52,6 +56,7 @@ class RuleCompiler {
 
   const nlohmann::json& evaluators_;
   std::map<std::string, RulePtr, std::less<>> compiled_;  // null: under way
+  std::string constant_bucketing_;
 };
 
 }  // namespace conclave::flags

@@ -137,5 +137,11 @@ TEST(SplitTest, FlagsShareOutIndependently) {
   EXPECT_NEAR(both, 100, 50);
 }
 
+TEST(SplitTest, HashesAConstantBucketingValueForEveryKey) {
+  const std::vector<int> weights(100, 1);
+  const int variant = Split(weights, {{"var", "targetingKey"}}).Of("seed");
+  for (const char* key : {"a", "b"}) EXPECT_EQ(Split(weights, "seed").Of(key), variant);
+}
+
 }  // namespace
 }  // namespace conclave::flags
