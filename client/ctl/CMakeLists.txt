@@ -36,7 +36,7 @@ conclave_library(conclave_ctl
     config/status.cc config/stored.cc config/texts.cc config/validate.cc config/watch.cc render/content.cc render/run_command.cc
     render/target_file.cc render/template.cc
     render/file_set.cc render/file_writer.cc render/outputs.cc render/refresher.cc render/render_flags.cc render/sources.cc
-    render/template_expression.cc render/template_filters.cc render/template_syntax.cc
+    render/template_expression.cc render/template_filters.cc render/template_numbers.cc render/template_syntax.cc
   APART
     check/load.cc check/resident_memory.cc doctor/doctor_command.cc doctor/local_checks.cc doctor/observe.cc doctor/report.cc
     doctor/report_output.cc status/local_diagnosis.cc

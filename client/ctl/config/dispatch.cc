@@ -2,43 +2,60 @@
 
 #include <fmt/format.h>
 
+#include <set>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include <CLI/CLI.hpp>
+#include "absl/strings/str_join.h"
 #include "client/ctl/config/names.h"
 
 namespace conclave::ctl {
 namespace {
 
-// These are warnings, because scripts override flags, and pass variables that may be empty.
-void WarnOfDroppedFlags(const CLI::App& app) {
+// Scripts override flags, so the last value counts, unless a service would lose a layer or a file.
+void ResolveRepeatedFlag(CLI::Option& flag) {
+  const std::string name = flag.get_name();
+  const std::vector<std::string> values = flag.results();
+  const std::string given = fmt::format("{} is given {} times", name, values.size());
+  const bool differ = std::set<std::string>(values.begin(), values.end()).size() > 1;
+  if (differ && name == "--to") {
+    throw Failure(kBadArguments, given + "; for several files, repeat --file TEMPLATE:TARGET");
+  }
+  if (differ && name == "--layers") {
+    const std::string all = absl::StrJoin(values, ",");
+    flag.clear();
+    flag.add_result(all)->run_callback();
+    Warn(fmt::format("{}, and is read as --layers {}", given, all));
+    return;
+  }
+  const bool is_list = name == "--labels" || name == "--only" || name == "--stages";
+  Warn(given + ", and only the last value is used" +
+       (is_list ? "; separate several values with commas" : ""));
+}
+
+// An empty value is only a warning, because scripts pass variables that may be empty.
+void CheckSingleValueFlags(CLI::App& app) {
   GlobalOptions unused;
   CLI::App globals;
   AddGlobalFlags(globals, unused);
-  for (const CLI::Option* const flag : app.get_options()) {
+  for (CLI::Option* const flag : app.get_options()) {
     const std::string name = flag->get_name();
     const bool is_global = globals.get_option_no_throw(name) != nullptr;
     if (is_global || flag->count() == 0 ||
         flag->get_multi_option_policy() != CLI::MultiOptionPolicy::TakeLast) {
       continue;
     }
-    if (flag->count() > 1) {
-      std::string_view advice;
-      if (name == "--layers" || name == "--labels")
-        advice = "; separate several values with commas";
-      if (name == "--to") advice = "; for several files, repeat --file TEMPLATE:TARGET";
-      Warn(fmt::format("{} is given {} times, and only the last value is used{}", name,
-                       flag->count(), advice));
-    }
     if (flag->results().back().empty() && name != "--message") Warn(name + " has an empty value");
+    if (flag->count() > 1) ResolveRepeatedFlag(*flag);
   }
 }
 
 }  // namespace
 
-int RunConfigCommand(const CLI::App& app, Command& command, Tool& tool, const Words& words) {
-  WarnOfDroppedFlags(app);
+int RunConfigCommand(CLI::App& app, Command& command, Tool& tool, const Words& words) {
+  CheckSingleValueFlags(app);
   tool.WaitForRateLimits();
   if (tool.options().hex) Warn("--hex has no effect on `config` commands");
   try {

@@ -41,13 +41,55 @@ std::string MaskDocument(const RenderedVersion& version, const std::string& cont
       texts.name, content, has_own_format ? std::string_view(texts.format) : config::kJsonFormat);
 }
 
+// These are warnings, because a group may be empty, and a prefix may end within a name.
+void WarnOfDoubtfulKeys(const RenderSource& source, const json& value,
+                        std::vector<std::string>& warnings) {
+  if (value.empty()) {
+    warnings.push_back(fmt::format("the source {}={} {}", source.name, source.place,
+                                   value.is_null() ? "has no leader" : "has no keys"));
+  }
+  if (source.kind != RenderSource::Kind::kPrefix ||
+      !absl::ascii_isalnum(static_cast<unsigned char>(source.place.back())))
+    return;
+  for (const auto& pair : value.items()) {
+    if (pair.key().find('/') == std::string::npos) continue;
+    warnings.push_back(fmt::format(
+        "--prefix {0} lacks the final /, so it also matches keys such as {0}-old/x; write {0}/",
+        source.place));
+    return;
+  }
+}
+
+TemplateContext TemplateContextOf(const RenderPlan& plan, const RenderedVersion* version,
+                                  std::vector<std::string>& warnings) {
+  TemplateContext context{.environment = plan.environment, .has_configuration = version != nullptr};
+  for (const RenderSource& source : plan.sources) {
+    const bool is_used = std::ranges::any_of(plan.outputs, [&](const RenderOutput& output) {
+      if (version == nullptr && (!output.layout || output.layout->UsesRoot())) return true;
+      return output.layout && output.layout->Mentions(source.name);
+    });
+    if (is_used) continue;
+    context.has_unused_source = true;
+    warnings.push_back(fmt::format("no template uses the source {}; NAME={} gives it another name",
+                                   source.name, source.place));
+  }
+  if (version == nullptr || !plan.HasTemplate()) return context;
+  const config::Texts& texts = version->texts;
+  FindRespelledNumbers(texts.name, texts.document, texts.format, context.respelled);
+  for (const auto& [layer, text] : texts.layers) {
+    FindRespelledNumbers(texts.name + "@" + layer, text, texts.format, context.respelled);
+  }
+  return context;
+}
+
 absl::StatusOr<RenderedFile> RenderOneOutput(const RenderOutput& output,
                                              const RenderedVersion* version, const json& sources,
+                                             const TemplateContext& context,
                                              std::vector<std::string>& warnings) {
   absl::StatusOr<std::string> content;
   if (output.layout) {
-    content =
-        output.layout->Render(version != nullptr ? version->value : sources, sources, &warnings);
+    content = output.layout->Render(version != nullptr ? version->value : sources, sources,
+                                    &warnings, context);
   } else if (version != nullptr) {
     content = ContentFor(output.path, version->texts, version->value, &warnings);
   } else {
@@ -58,7 +100,8 @@ absl::StatusOr<RenderedFile> RenderOneOutput(const RenderOutput& output,
   if (version == nullptr || version->secrets.empty()) return file;
   if (output.layout) {
     file.masked =
-        output.layout->Render(version->secrets.MaskValue(version->value), sources).value_or("");
+        output.layout->Render(version->secrets.MaskValue(version->value), sources, nullptr, context)
+            .value_or("");
   } else {
     file.masked = MaskDocument(*version, file.content.bytes);
   }
@@ -102,15 +145,18 @@ absl::StatusOr<std::vector<RenderedFile>> RenderOutputs(const RenderPlan& plan,
                                                         const nlohmann::json& sources,
                                                         std::vector<std::string>& warnings) {
   for (const RenderSource& source : plan.sources) {
+    WarnOfDoubtfulKeys(source, sources.at(source.name), warnings);
     if (version == nullptr || !version->value.contains(source.name)) continue;
     return absl::InvalidArgumentError(
         fmt::format("the key {} is also the name of a source; give the source another name, as in "
                     "OTHER={}",
                     source.name, source.place));
   }
+  const TemplateContext context = TemplateContextOf(plan, version, warnings);
   std::vector<RenderedFile> files;
   for (const RenderOutput& output : plan.outputs) {
-    absl::StatusOr<RenderedFile> file = RenderOneOutput(output, version, sources, warnings);
+    absl::StatusOr<RenderedFile> file =
+        RenderOneOutput(output, version, sources, context, warnings);
     if (!file.ok()) return file.status();
     files.push_back(*std::move(file));
   }

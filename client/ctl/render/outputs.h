@@ -29,7 +29,7 @@ struct RenderedFile {
   std::optional<std::string> masked = {};
 };
 
-// Returns the content of each output of the plan, and adds doubtful tags to `warnings`. `version`
+// Returns the content of each output of the plan, and adds likely mistakes to `warnings`. `version`
 // is null if the plan has no configuration. InvalidArgument: a template or a conversion failed.
 absl::StatusOr<std::vector<RenderedFile>> RenderOutputs(const RenderPlan& plan,
                                                         const RenderedVersion* version,

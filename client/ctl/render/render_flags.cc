@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <cstdlib>
 #include <filesystem>
 #include <set>
 #include <utility>
@@ -126,6 +127,11 @@ void CheckUsesCandidates(const RenderPlan& plan) {
 
 }  // namespace
 
+bool RenderPlan::HasTemplate() const {
+  return std::ranges::any_of(outputs,
+                             [](const RenderOutput& output) { return output.layout.has_value(); });
+}
+
 void RenderFlags::AddTo(Flags& flags) {
   flags.Text("--to", to_, "the file to write; - prints the content once");
   flags.Text("--template", template_, "a Mustache template for the file's content");
@@ -143,6 +149,7 @@ void RenderFlags::AddTo(Flags& flags) {
   flags.Texts("--prefix", prefixes_, "[NAME=]PREFIX of keys that templates can use");
   flags.Texts("--group", groups_, "[NAME=]GROUP whose members templates can use");
   flags.Texts("--leader", leaders_, "[NAME=]ELECTION whose leader templates can use");
+  flags.Texts("--env", variables_, "NAME[,NAME] of variables that templates read as {{@env.NAME}}");
   flags.Switch("--once", once_, "render the current version, then exit");
   flags.Switch("--dry-run", dry_run_, "print the differences, and change nothing");
   flags.Switch("--show-secrets", plan_.show_secrets, "do not mask secrets in a dry run");
@@ -197,6 +204,22 @@ std::vector<RenderOutput> RenderFlags::Outputs() const {
   return outputs;
 }
 
+void RenderFlags::SetEnvironment(RenderPlan& plan) const {
+  const auto in_name = [](unsigned char c) { return absl::ascii_isalnum(c) || c == '_'; };
+  for (const std::string& list : variables_) {
+    if (!plan.HasTemplate()) RejectRenderFlag("--env needs a template");
+    const std::vector<std::string> names = absl::StrSplit(list, ',');
+    for (const std::string& name : names) {
+      // The error does not quote the flag, because NAME=VALUE may hold a secret.
+      if (name.empty() || !std::ranges::all_of(name, in_name)) {
+        RejectRenderFlag("--env takes only the names of variables, such as REGION,POD_IP");
+      }
+      const char* const value = std::getenv(name.c_str());
+      plan.environment[name] = value != nullptr ? nlohmann::json(value) : nlohmann::json();
+    }
+  }
+}
+
 void RenderFlags::SetAction(RenderPlan& plan) const {
   using Action = RenderPlan::Action;
   plan.action = dry_run_ ? Action::kDryRun : once_ ? Action::kOnce : Action::kFollow;
@@ -240,12 +263,11 @@ RenderPlan RenderFlags::Plan(const std::vector<std::string>& words) const {
                   "With --prefix, --group or --leader, the name is optional.");
   }
   plan.outputs = Outputs();
-  const bool has_template = std::ranges::any_of(
-      plan.outputs, [](const RenderOutput& output) { return output.layout.has_value(); });
-  if (!has_template && !words.empty() && !plan.sources.empty()) {
+  if (!plan.HasTemplate() && !words.empty() && !plan.sources.empty()) {
     RejectRenderFlag(
         "only a template can combine a configuration with --prefix, --group or --leader");
   }
+  SetEnvironment(plan);
   SetAction(plan);
   SetDebounce(plan);
   CheckUsesCandidates(plan);

@@ -24,11 +24,14 @@ struct RenderPlan {
   enum class Action { kFollow, kOnce, kDryRun, kPrint };
 
   bool HasCommand() const { return !check.empty() || !check_in_place.empty() || !reload.empty(); }
+  // Returns true if any output has a template.
+  bool HasTemplate() const;
 
   Action action = Action::kFollow;
   std::string configuration = {};  // empty if only sources are rendered
   std::vector<RenderSource> sources = {};
   std::vector<RenderOutput> outputs = {};
+  nlohmann::json environment = {};  // as in TemplateContext
   std::string check = {};
   std::string check_in_place = {};
   std::string reload = {};
@@ -48,6 +51,7 @@ class RenderFlags {
  private:
   std::vector<RenderSource> Sources() const;
   std::vector<RenderOutput> Outputs() const;
+  void SetEnvironment(RenderPlan& plan) const;
   void SetAction(RenderPlan& plan) const;
   void SetDebounce(RenderPlan& plan) const;
 
@@ -60,6 +64,7 @@ class RenderFlags {
   std::vector<std::string> prefixes_;
   std::vector<std::string> groups_;
   std::vector<std::string> leaders_;
+  std::vector<std::string> variables_;
   std::optional<std::chrono::nanoseconds> debounce_;
   std::optional<std::chrono::nanoseconds> debounce_max_;
   bool once_ = false;

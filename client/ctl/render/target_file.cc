@@ -227,6 +227,11 @@ void TargetFile::SyncOrWarn() const {
 
 absl::Status TargetFile::Commit() {
   if (rename(candidate().c_str(), target_.c_str()) != 0) {
+    if (errno == EBUSY) {
+      return absl::FailedPreconditionError(fmt::format(
+          "cannot replace {}: it is a mount point; mount its folder instead of the file",
+          target_.string()));
+    }
     return absl::ErrnoToStatus(errno, "cannot replace " + target_.string());
   }
   SyncOrWarn();
@@ -249,7 +254,8 @@ absl::Status TargetFile::Restore() {
   const bool was_absent = access(Sibling(kAbsentPrefix).c_str(), F_OK) == 0;
   const int result = was_absent ? unlink(target_.c_str())
                                 : rename(Sibling(kBackupPrefix).c_str(), target_.c_str());
-  if (result != 0 && errno != ENOENT) {
+  // EBUSY: Commit could not replace this mount point either.
+  if (result != 0 && errno != ENOENT && errno != EBUSY) {
     return absl::ErrnoToStatus(errno, "cannot restore the old " + target_.string());
   }
   SyncOrWarn();

@@ -9,7 +9,9 @@
 #include <string_view>
 #include <utility>
 
+#include "absl/strings/ascii.h"
 #include "client/ctl/render/template_syntax.h"
+#include "client/documents/text/format.h"
 
 namespace conclave::ctl {
 namespace {
@@ -32,6 +34,26 @@ std::optional<std::string_view> NameBefore(std::string_view name, std::string_vi
   return name.substr(0, name.size() - suffix.size());
 }
 
+bool TagsMention(const TemplateSyntax& syntax, std::string_view name) {
+  return std::ranges::any_of(syntax.parts, [&](const TemplatePart& part) {
+    if (part.kind == TemplatePart::Kind::kText || part.kind == TemplatePart::Kind::kSilent) {
+      return false;
+    }
+    const std::string_view text = syntax.TextOf(part);
+    for (std::size_t at = 0, end = 0; at < text.size(); at = end + 1) {
+      end = std::min(text.size(), text.find_first_of(" \t\r\n.|=!<>", at));
+      if (text.substr(at, end - at) == name) return true;
+    }
+    return false;
+  });
+}
+
+bool DifferOnlyInPadding(const json& left, const json& right) {
+  return left.is_string() && right.is_string() && left != right &&
+         absl::StripAsciiWhitespace(left.get_ref<const std::string&>()) ==
+             absl::StripAsciiWhitespace(right.get_ref<const std::string&>());
+}
+
 // Ends the rendering. Template::Render turns it into a status.
 class RenderError : public std::runtime_error {
  public:
@@ -40,14 +62,26 @@ class RenderError : public std::runtime_error {
 
 class TemplateRenderer {
  public:
-  TemplateRenderer(const TemplateSyntax& syntax, std::vector<std::string>* warnings)
-      : syntax_(syntax), parts_(syntax.parts.data()), warnings_(warnings) {}
+  TemplateRenderer(const TemplateSyntax& syntax, std::vector<std::string>* warnings,
+                   const TemplateContext& context)
+      : syntax_(syntax),
+        parts_(syntax.parts.data()),
+        warnings_(warnings),
+        context_(context),
+        respelled_(context.respelled) {}
 
   std::string Run(const json& value, const json& sources) {
     scopes_ = {{.value = &sources}, {.value = &value}};
     has_sources_ = !sources.empty();
     VisitParts(0, syntax_.parts.size());
     EndLine("");
+    if (unknown_tag_) RejectMisnamedSource(*unknown_tag_);
+    // A branch that was not taken would fail with later values.
+    for (const auto& [tag, operand] : syntax_.operands) {
+      if (operand.ok() || syntax_.TextOf(parts_[tag]).find(" |") == std::string_view::npos)
+        continue;
+      WarnAbout(tag, std::string(operand.status().message()));
+    }
     return std::move(output_);
   }
 
@@ -66,6 +100,9 @@ class TemplateRenderer {
   }
 
   [[noreturn]] void FailAsMissing(std::size_t tag) const {
+    const std::string_view name = syntax_.TextOf(parts_[tag]);
+    if (LooksLikeGoTag(name)) Fail(tag, kGoTagMessage);
+    if (name.starts_with("@env.")) Fail(tag, "is not set in the environment");
     Fail(tag, has_sources_ ? "is not in the configuration or the sources"
                            : "is not in the configuration");
   }
@@ -136,16 +173,81 @@ class TemplateRenderer {
     return name == "@index" ? index : nullptr;
   }
 
+  // As Find, but also reads the environment, and reports a missing name that is a likely mistake.
+  const json* Resolve(std::size_t tag, std::string_view name) {
+    if (const json* found = Find(name)) return found;
+    const std::string_view first = name.substr(0, name.find('.'));
+    const std::string_view rest = name.substr(std::min(name.size(), first.size() + 1));
+    if (first == "@env") {
+      const json* variable = Member(context_.environment, rest);
+      if (variable == nullptr) Fail(tag, "reads a variable that no --env names");
+      return variable->is_null() ? nullptr : variable;
+    }
+    if (!has_sources_) return nullptr;
+    const json& sources = *scopes_.front().value;
+    const json* named = Member(sources, first);
+    for (const json& source : sources) {
+      if (&source != named && &source != scopes_.back().value) continue;
+      if (Member(source, fmt::format("/{}", &source == named ? rest : name)) == nullptr) continue;
+      Fail(tag, "misses its key, because --prefix lacks the final /");
+    }
+    // Within a section, the name may be an optional key of the item.
+    const json* root = scopes_[1].value;
+    if (named == nullptr && scopes_.back().value == root && Member(*root, first) == nullptr &&
+        parts_[tag].kind != Kind::kVariable) {
+      if (!unknown_tag_) unknown_tag_ = tag;
+      if (!context_.has_configuration) WarnAbout(tag, "names no source, so it counts as missing");
+    }
+    return nullptr;
+  }
+
+  // A section may name an optional key, or a source that only some hosts have. So it is an error
+  // only with further signs of a mistake.
+  void RejectMisnamedSource(std::size_t tag) const {
+    bool uses_source = false;
+    std::string names;
+    for (const auto& source : scopes_.front().value->items()) {
+      uses_source = uses_source || TagsMention(syntax_, source.key());
+      names += (names.empty() ? "" : ", ") + source.key();
+    }
+    const bool emptied = !uses_source && absl::StripAsciiWhitespace(output_).empty();
+    const bool has_unused = context_.has_unused_source;
+    if (context_.has_configuration ? emptied && has_unused : emptied || has_unused) {
+      Fail(tag, "names none of the sources, which are: " + names);
+    }
+  }
+
+  // The warning quotes no number, because it may be a secret.
+  void WarnIfRespelled(std::size_t tag, const json& value) {
+    if (respelled_.empty()) return;
+    if (value.is_structured()) {
+      for (const json& item : value) WarnIfRespelled(tag, item);
+    }
+    const auto found = value.is_number() ? respelled_.find(value.dump()) : respelled_.end();
+    if (found == respelled_.end()) return;
+    WarnAbout(tag,
+              fmt::format(
+                  "writes a number that {} spells differently; quote it there to keep its spelling",
+                  found->second));
+  }
+
   // Returns null for a missing value. The result may point to `made`.
   const json* Evaluate(std::size_t tag, const TemplateOperand& operand, json& made) {
-    const json* value = operand.name.empty() ? &operand.literal : Find(operand.name);
+    const json* value = operand.name.empty() ? &operand.literal : Resolve(tag, operand.name);
     for (const TemplateOperand::Call& call : operand.calls) {
       const TemplateFilter& filter = *call.filter;
       ChargeFor(call.argument);
       if (filter.apply == nullptr) {
         if (value == nullptr || value->is_null()) value = &call.argument;
       } else if (value != nullptr) {
-        if (filter.name != "length") ChargeFor(*value);
+        if (filter.name != "length") {
+          ChargeFor(*value);
+          WarnIfRespelled(tag, *value);
+        }
+        if (filter.name == "fromjson" && value->is_string()) {
+          FindRespelledNumbers("the input of fromjson", value->get_ref<const std::string&>(),
+                               config::kJsonFormat, respelled_);
+        }
         absl::StatusOr<json> result =
             filter.apply(*value, TextOfScalar(call.argument).value_or(""));
         if (!result.ok()) {
@@ -162,12 +264,16 @@ class TemplateRenderer {
 
   // Returns the value of a variable or a section, as Evaluate does.
   const json* ValueOfTag(std::size_t tag, std::string_view name, json& made) {
-    if (const json* found = Find(name)) return found;
     const auto operand = syntax_.operands.find(tag);
-    if (operand == syntax_.operands.end()) return nullptr;
+    if (operand == syntax_.operands.end()) return Resolve(tag, name);
+    if (const json* found = Find(name)) return found;
     if (operand->second.ok()) return Evaluate(tag, *operand->second, made);
     const std::string cause(operand->second.status().message());
-    if (parts_[tag].kind == Kind::kVariable) Fail(tag, cause);
+    // {{#a|b}} is plain Mustache for an optional key, unless `a` exists.
+    if (parts_[tag].kind == Kind::kVariable || name.find(' ') != std::string_view::npos ||
+        Find(name.substr(0, name.find('|'))) != nullptr) {
+      Fail(tag, LooksLikeGoTag(name) ? kGoTagMessage : cause);
+    }
     WarnAbout(tag, "counts as a missing key, because it " + cause);
     return nullptr;
   }
@@ -188,6 +294,9 @@ class TemplateRenderer {
     const bool result = OrFail(tag, CompareValues(*left, comparison.relation, *right));
     ChargeFor(*left);
     ChargeFor(*right);
+    if (DifferOnlyInPadding(*left, *right)) {
+      WarnAbout(tag, "compares strings that differ only in white space at their ends; use | trim");
+    }
     return result != comparison.negated;
   }
 
@@ -242,6 +351,7 @@ class TemplateRenderer {
     const std::optional<std::string> text =
         as_json ? OrFail(tag, JsonOfTemplateValue(*value)) : TextOfScalar(*value);
     if (!text) Fail(tag, fmt::format("is of type {}; use a section or .@json", value->type_name()));
+    WarnIfRespelled(tag, *value);
     Write(*text);
     has_content_ = true;
   }
@@ -328,6 +438,9 @@ class TemplateRenderer {
   const TemplateSyntax& syntax_;
   const TemplatePart* const parts_;
   std::vector<std::string>* const warnings_;
+  const TemplateContext& context_;
+  RespelledNumbers respelled_;
+  std::optional<std::size_t> unknown_tag_;  // the first section or condition on an unknown name
   std::set<std::size_t> warned_;
   bool has_sources_ = false;
   std::vector<Scope> scopes_;
@@ -351,12 +464,26 @@ absl::StatusOr<Template> Template::Parse(std::string name, std::string text) {
 
 absl::StatusOr<std::string> Template::Render(const nlohmann::json& value,
                                              const nlohmann::json& sources,
-                                             std::vector<std::string>* warnings) const {
+                                             std::vector<std::string>* warnings,
+                                             const TemplateContext& context) const {
   try {
-    return TemplateRenderer(*syntax_, warnings).Run(value, sources);
+    return TemplateRenderer(*syntax_, warnings, context).Run(value, sources);
   } catch (const RenderError& error) {
     return absl::InvalidArgumentError(error.what());
   }
+}
+
+bool Template::Mentions(std::string_view name) const { return TagsMention(*syntax_, name); }
+
+bool Template::UsesRoot() const {
+  const std::vector<TemplatePart>& parts = syntax_->parts;
+  for (std::size_t i = 0; i < parts.size();
+       i = parts[i].kind == TemplatePart::Kind::kSection ? parts[i].next : i + 1) {
+    if (parts[i].kind == TemplatePart::Kind::kText) continue;
+    const std::string_view name = syntax_->TextOf(parts[i]);
+    if (name.starts_with('.') || name == "@json" || name == "@entries") return true;
+  }
+  return false;
 }
 
 }  // namespace conclave::ctl

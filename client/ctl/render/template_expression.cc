@@ -14,7 +14,7 @@ constexpr std::string_view kRelations[] = {"==", "!=", "<", "<=", ">", ">="};
 
 // Returns the number that the text spells as in JSON, or null.
 json SpelledNumber(std::string_view text) {
-  if (text.empty() || text.find_first_not_of("+-.0123456789eE") != std::string_view::npos)
+  if (text.empty() || text.find_first_not_of("+-.0123456789eE \t\r\n") != std::string_view::npos)
     return {};
   const json number = json::parse(text, nullptr, /*allow_exceptions=*/false);
   return number.is_number() ? number : json();

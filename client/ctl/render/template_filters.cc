@@ -211,8 +211,10 @@ absl::StatusOr<std::string> JsonOfTemplateValue(const nlohmann::json& value) {
 }
 
 std::optional<bool> SpelledBoolean(std::string_view text) {
-  if (text.size() > std::string_view("false").size()) return std::nullopt;
-  const std::string word = absl::AsciiStrToLower(std::string(text));
+  constexpr std::size_t kPaddedWordMax = 32;
+  if (text.size() > kPaddedWordMax) return std::nullopt;
+  std::string word = absl::AsciiStrToLower(std::string(text));
+  absl::StripAsciiWhitespace(&word);
   if (word == "true" || word == "yes" || word == "on" || word == "1") return true;
   if (word == "false" || word == "no" || word == "off" || word == "0") return false;
   return std::nullopt;

@@ -31,7 +31,7 @@ std::optional<std::string> TextOfScalar(const nlohmann::json& value);
 absl::StatusOr<std::string> JsonOfTemplateValue(const nlohmann::json& value);
 
 // Returns true for "true", "yes", "on" and "1", and false for "false", "no", "off" and "0", in any
-// case. Returns nothing for other strings.
+// case and with white space around them, as from `echo`. Returns nothing for other strings.
 std::optional<bool> SpelledBoolean(std::string_view text);
 
 }  // namespace conclave::ctl

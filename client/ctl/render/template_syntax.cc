@@ -85,6 +85,9 @@ class TemplateParser {
     if (content.starts_with('=')) return SetDelimiters(content);
     const char sigil = triple || content.empty() ? ' ' : content[0];
     const std::string_view name = TrimTag(content.substr(content.empty() ? 0 : 1));
+    if (sigil == '/' && open_.empty() && name.starts_with('*')) {
+      return Error(at_, fmt::format("the comment {}", kGoTagMessage));
+    }
     if (sigil == '/') return Close(name);
     if (sigil == '#' || sigil == '^') {
       if (open_.size() == kTemplateDepthMax) {
@@ -197,6 +200,18 @@ std::string TemplateSyntax::MessageAt(std::size_t position, std::string_view mes
 
 std::string TemplateSyntax::MessageFor(const TemplatePart& tag, std::string_view message) const {
   return MessageAt(tag.position, fmt::format("{{{{{}}}}} {}", ShownTag(TextOf(tag)), message));
+}
+
+bool LooksLikeGoTag(std::string_view content) {
+  const std::string_view head = TrimTag(content.substr(0, content.find('|')));
+  if (head.size() > 1 && head.find_first_of("$.(") == 0) return !head.starts_with(".@");
+  const std::size_t space = head.find_first_of(kTagSpaces);
+  if (space == std::string_view::npos || head.starts_with('"')) return false;
+  for (const std::string_view word : {"-", "range", "with"}) {
+    if (StartsWithKeyword(head, word)) return true;
+  }
+  return !StartsWithKeyword(head, "else") &&
+         head.find_first_of("\"`$.(", space) != std::string_view::npos;
 }
 
 absl::StatusOr<TemplateSyntax> ParseTemplateSyntax(std::string name, std::string text) {

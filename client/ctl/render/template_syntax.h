@@ -58,6 +58,13 @@ struct TemplateSyntax {
   std::string MessageFor(const TemplatePart& tag, std::string_view message) const;
 };
 
+// Returns true if the content of a tag looks like an action of Go's templates. It may still be the
+// name of a key.
+bool LooksLikeGoTag(std::string_view content);
+inline constexpr std::string_view kGoTagMessage =
+    "looks like Go template syntax, as in confd and consul-template, but config render takes "
+    "Mustache; for example, with --prefix /app/ write {{app.port}} for {{getv \"/app/port\"}}";
+
 // Returns InvalidArgument for a syntax error, or if the template exceeds a limit.
 absl::StatusOr<TemplateSyntax> ParseTemplateSyntax(std::string name, std::string text);
 

@@ -115,6 +115,9 @@ TEST(TemplateFilterTest, EscapesAndConverts) {
 TEST(TemplateFilterTest, ReportsMistakes) {
   const std::pair<std::string, std::string> cases[] = {
       {"{{env | shel}}", "unknown filter \"shel\""},
+      {"{{#doc | form}}x{{/doc}}", "unknown filter"},
+      {"{{^doc|form}}x{{/doc}}", "unknown filter"},
+      {"{{#gone | split}}x{{/gone}}", "lacks the argument"},
       {"{{gone | shell}}", "is not in the"},
       {"{{list | shell}}", "needs a string"},
       {"{{price | nginx}}", "cannot quote a $"},
@@ -126,9 +129,31 @@ TEST(TemplateFilterTest, ReportsMistakes) {
   for (const auto& [text, message] : cases) {
     EXPECT_THAT(Expand(text), testing::AllOf(HasSubstr("error t:1: "), HasSubstr(message))) << text;
   }
+  for (const char* text : {"{{#x|y}}x{{/x|y}}", "{{#no}}{{. | shel}}{{/no}}"}) {
+    std::vector<std::string> warnings;
+    EXPECT_EQ(Expand(text, &warnings), "");
+    EXPECT_THAT(warnings, testing::ElementsAre(HasSubstr("unknown filter")));
+  }
+}
+
+TEST(TemplateConditionTest, HandlesTheNewlineOfEcho) {
+  EXPECT_EQ(Expand(R"({{#if not "false\n" and "on\r\n" == true and "80\n" == 80}}y{{/if}})"), "y");
   std::vector<std::string> warnings;
-  EXPECT_EQ(Expand("{{#doc | form}}x{{/doc}}", &warnings), "");
-  EXPECT_THAT(warnings, testing::ElementsAre(HasSubstr("unknown filter")));
+  EXPECT_EQ(Expand(R"({{#if env == "prod\n"}}y{{/if}})", &warnings), "");
+  EXPECT_THAT(warnings, testing::ElementsAre(HasSubstr("use | trim")));
+}
+
+TEST(TemplateSyntaxTest, NamesGoSyntax) {
+  for (const char* text :
+       {R"({{getv "/a"}})", R"({{ key "a" | toUpper }})", "{{range services}}{{end}}",
+        R"({{if exists "/a"}}{{else}}{{end}})", "{{- end}}", "{{$a := 1}}", "{{.Key}}",
+        "{{base .Key}}", "{{/* a */}}"}) {
+    EXPECT_THAT(Expand(text), testing::AllOf(HasSubstr("error t:1: "), HasSubstr("Go template")))
+        << text;
+  }
+  for (const char* text : {"{{end}}", "{{first name}}", R"({{. | splt ","}})"}) {
+    EXPECT_THAT(Expand(text), testing::Not(HasSubstr("Go template"))) << text;
+  }
 }
 
 TEST(TemplateLimitTest, KeepsLineEndings) {

@@ -191,11 +191,78 @@ class Sources(RenderTest):
                                ("app --file t:out --template t", "needs --to"), ("app --template t --to ./t", "overwrite a template")):
             self.assertIn(message, self.render(*words.split(), status=128))
         self.assertRegex(self.render("app", "--layers", "prdo", "--to", "out", "--once"), 'no layer "prdo".*prod')
-        self.assertIn("repeat --file", self.render("app", "--to", "a", "--to", "b", "--once"))
+        self.assertIn("repeat --file", self.render("app", "--to", "a", "--to", "b", "--once", status=128))
+        self.tool.run("config", "publish", self.tool.file("app@eu.json", {"m": 3}))
+        self.assertIn("--layers prod,eu", self.render("app", "--layers", "prod", "--layers", "eu", "--to", "out", "--to", "out", "--once"))
+        self.assertEqual(json.loads(text_of("out")), {"n": 2, "m": 3})
         self.assertIn("does not use $2", self.render("app", "--file", "t:a", "--file", "t:b", "--check", 'test -e "$1"', "--once"))
 
 
+class Templates(RenderTest):
+    def expand(self, template, words, status=0):
+        """Renders over a file that holds "good", and returns the messages."""
+        self.tool.file("t", template)
+        self.tool.file("out", "good")
+        return self.render(*words.split(), "--file", "t:out", "--once", status=status)
+
+    def test_a_mistake_with_a_source_keeps_the_file_or_warns(self):
+        self.publish({"n": 1})
+        self.tool.run("put", "web/a", "1")
+        self.tool.file("other", "{{web | length}}")
+        for template, words, message in (("{{web.a | default 0}}", "--prefix web", "misses its key"),
+                                         ("{{#web}}{{#a}}x{{/a}}{{/web}}", "--prefix web", "misses its key"),
+                                         ("web {{#wbe}}x{{/wbe}}", "--group web", "which are: web"),
+                                         ("{{#if wbe}}x{{/if}}\n", "app --group web", "which are: web"),
+                                         ("{{#wbe}}x{{/wbe}}", "--group web --file other:b", "which are: web")):
+            self.assertIn(message, self.expand(template, words, status=3))
+            self.assertEqual(text_of("out"), "good")
+        for template, words, warning in (("{{web | length}}", "--prefix web", "lacks the final /"), ("{{web | length}}", "--group web=wbe", "has no keys"),
+                                         ("{{n}}{{#tls}}x{{/tls}}", "app --group web", "no template uses the source web"),
+                                         ("{{#web}}{{/web}}{{#db}}x{{/db}}", "--group web", "{{db}} names no source")):
+            self.assertIn(warning, self.expand(template, words))
+        for template, words in (("{{@json}}", "--group web"), ("{{#web}}{{#port}}x{{/port}}{{/web}}{{#web.b}}x{{/web.b}}", "--prefix web/"),
+                                ("{{#tls}}{{web.a}}{{/tls}}", "app --prefix web/")):
+            self.assertNotIn("Warning", self.expand(template, words))
+
+    def test_warns_of_a_respelled_number_without_quoting_it(self):
+        self.tool.run("put", "k/a", '{"v": 7.70}')
+        files = {"a.yaml": 'same: 2.5\ntext: "2.50"\npin: 9876e54\nlist: [3.1, 3.10]\n', "a@eu.yaml": "phone: +49876\n",
+                 "b.toml": "n = 9_876\n", "c.json": '{"n":0.00009876}'}
+        self.tool.run("config", "publish", *(self.tool.file(name, text) for name, text in files.items()))
+        for template, words, place in (("{{pin}}", "a.yaml", "3 of a.yaml"), ('{{list | join ","}}', "a.yaml", "4 of a.yaml"),
+                                       ("{{phone | shell}}", "a.yaml --layers eu", "1 of a.yaml@eu"), ("{{n}}", "b.toml", "1 of b.toml"),
+                                       ("{{@json}}", "c", "1 of c"), ("{{#k.a | fromjson}}{{v}}{{/k.a}}", "--prefix k/", "1 of the input of fromjson")):
+            said = self.expand(template, words)
+            self.assertIn(f"line {place} spells differently", said)
+            self.assertNotIn("876", said)
+        self.assertNotIn("Warning", self.expand("{{same}} {{text}} {{list | length}} {{#if pin > 1}}x{{/if}}", "a.yaml"))
+
+    def test_reads_only_the_named_environment_variables(self):
+        self.publish({"env": "prod", "password": "hidden"})
+        self.tool.run("config", "schema", "app", self.tool.file("schema", {"properties": {"password": {"writeOnly": True}}}))
+        self.tool.environment |= {"ZONE": "a b", "VERBOSE": "false"}
+        said = self.expand("{{env}} {{@env.ZONE | shell}} {{@env.UNSET | default 1}}{{#if @env.VERBOSE}}x{{/if}}", "app --env ZONE,UNSET --env VERBOSE")
+        self.assertEqual(text_of("out"), "prod 'a b' 1")
+        self.assertNotIn("secret", said)
+        self.assertIn("no --env names", self.expand("{{@env.ZONE | default 1}}", "app", status=3))
+        self.assertIn("not set in the environment", self.expand("{{@env.UNSET}}", "app --env UNSET", status=3))
+        self.assertNotIn("hidden", self.expand("", "app --env A=hidden", status=128))
+        self.assertIn("needs a template", self.render("app", "--env", "ZONE", "--to", "-", status=128))
+
+
 class Files(RenderTest):
+    def test_names_a_target_that_is_a_mount_point(self):
+        self.publish("1")
+        for name in ("mounted", "out", "first"):
+            self.tool.file(name, "old")
+        mounted = ["unshare", "--user", "--map-root-user", "--mount", "sh", "-c", 'mount --bind mounted out && exec "$@"', "sh"]
+        if subprocess.run([*mounted, "true"], capture_output=True, check=False).returncode != 0:
+            self.skipTest("this user cannot create a mount namespace")
+        done = subprocess.run([*mounted, CTL, "config", "render", "app", "--once", "--to", "first", "--file", ":out"], env=self.tool.environment,
+                              capture_output=True, text=True, timeout=HANG_LIMIT_S, check=False)
+        self.assertIn("mount its folder", done.stderr)
+        self.assertEqual((text_of("first"), sorted(os.listdir())), ("old", ["app.json", "first", "mounted", "out"]))
+
     def test_replaces_all_files_or_none(self):
         self.publish({"n": 1})
         self.tool.file("t", "{{n}}\r\n")
