@@ -85,5 +85,34 @@ TEST(ContentTest, SuitsTheTarget) {
   EXPECT_EQ(TextOrError(ContentFor("app.json", texts, "x\r\n")), "x\r\n");
 }
 
+TEST(ContentTest, JsonKeepsTheOrderOfKeys) {
+  const auto expect = [](const char* format, const char* document, const char* layer,
+                         const char* result) {
+    const config::Texts texts{.document = document, .layers = {{"eu", layer}}, .format = format};
+    EXPECT_EQ(TextOrError(ContentFor("a.json", texts, json::parse(result))),
+              nlohmann::ordered_json::parse(result).dump(2) + "\n");
+  };
+  expect("json", R"({"z": {"y": 1, "x": 2, "": 3}, "l": [{"a": 1, "b": 2}]})",
+         R"({"c": {}, "l": [{"b": 1, "a": 2}, []], "z": {"a": 4, "x": null}})",
+         R"({"z": {"y": 1, "": 3, "a": 4}, "l": [{"b": 1, "a": 2}, []], "c": {}})");
+  expect("yaml", "z: 1\n---\nspring.profiles: eu\ny: 2\n", "a: 3", R"({"z": 1, "y": 2, "a": 3})");
+  expect("toml", "z = {y = 1, x = 2}\n[c.d]\n[b]", "a = 3",
+         R"({"z": {"y": 1, "x": 2}, "c": {"d": {}}, "b": {}, "a": 3})");
+  expect("env", "Z=1\nY=2\nZ=3", "A=4", R"({"Z": "3", "Y": "2", "A": "4"})");
+}
+
+TEST(ContentTest, WarnsIfALayerLosesTheSettingsOfAnIniFile) {
+  const auto warnings = [](const char* document, const char* layer) {
+    const config::Texts texts{.document = document, .layers = {{"eu", layer}}, .format = "text"};
+    std::vector<std::string> found;
+    EXPECT_EQ(TextOrError(ContentFor("my.cnf", texts, layer, &found)), layer);
+    return found;
+  };
+  const char* const ini = "; c\r\n[db]\r\nhost = a\r\nport = 1\r\n";
+  EXPECT_THAT(warnings(ini, "[db]\nport=2"), testing::ElementsAre(HasSubstr("the whole file")));
+  EXPECT_THAT(warnings(ini, "[db]\nport=2\nhost=b"), testing::IsEmpty());
+  EXPECT_THAT(warnings("listen 80;", "listen 81;"), testing::IsEmpty());
+}
+
 }  // namespace
 }  // namespace conclave::ctl

@@ -4,7 +4,7 @@ conclave_library(conclave_config_text
     yaml_reader.cc yaml_stream.cc
   APART edit/editors.cc edit/json_editor.cc edit/key_values_editor.cc edit/set_value.cc edit/toml_editor.cc edit/yaml_editor.cc
     edit/key_values_layers.cc edit/layers.cc edit/toml_layers.cc edit/yaml_dotted_keys.cc edit/yaml_layers.cc edit/yaml_tree.cc
-    edit/yaml_writer.cc
+    edit/key_order.cc edit/profile_plan.cc edit/yaml_writer.cc
   APART toml_reader.cc  # it configures toml++ with macros
   DEPS nlohmann_json::nlohmann_json absl::statusor
   OWN absl::cleanup absl::strings fmt::fmt yaml yaml-cpp)

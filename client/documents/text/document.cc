@@ -124,6 +124,15 @@ std::size_t Lines::LineOf(std::string_view pointer) const {
   return parts_.empty() ? 1 : parts_[Follow(pointer).first].line;
 }
 
+std::vector<std::pair<std::string_view, std::size_t>> Lines::Within(std::size_t part) const {
+  std::vector<std::pair<std::string_view, std::size_t>> within;
+  const std::size_t end = part == kWholeText ? parts_.size() : parts_[part].end;
+  for (std::size_t at = part == kWholeText ? 0 : part + 1; at < end; at = parts_[at].end) {
+    within.emplace_back(std::string_view(keys_).substr(parts_[at].key, parts_[at].key_size), at);
+  }
+  return within;
+}
+
 bool IsYaml(std::string_view name) {
   std::string document(name.substr(0, name.find('@')));
   for (char& c : document) c = c >= 'A' && c <= 'Z' ? static_cast<char>(c + 'a' - 'A') : c;

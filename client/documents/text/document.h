@@ -40,6 +40,11 @@ class Lines {
   // Of that part, or the nearest one around it.
   std::size_t LineOf(std::string_view pointer) const;
 
+  // Returns the keys and numbers of the parts directly within a part, in the order of the text.
+  // The parts within kWholeText are the documents.
+  static constexpr std::size_t kWholeText = SIZE_MAX;
+  std::vector<std::pair<std::string_view, std::size_t>> Within(std::size_t part) const;
+
  private:
   struct Part {
     std::uint32_t line = 0;

@@ -217,9 +217,11 @@ Document DocumentOf(const AssignmentSection& section) {
   for (const Assignment& assignment : section.assignments) last[assignment.key] = &assignment;
   Document document{.value = nlohmann::json::object()};
   document.lines.Begin("", section.assignments.empty() ? 1 : section.assignments.front().line);
-  for (const auto& [key, assignment] : last) {
-    document.value[assignment->key] = assignment->value;
-    document.lines.Begin(key, assignment->line);
+  for (const Assignment& first : section.assignments) {
+    const Assignment& assignment = *last.at(first.key);
+    if (document.value.contains(first.key)) continue;
+    document.value[first.key] = assignment.value;
+    document.lines.Begin(first.key, assignment.line);
     document.lines.End();
   }
   document.lines.End();

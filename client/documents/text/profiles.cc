@@ -219,7 +219,9 @@ absl::StatusOr<Document> MergeDocuments(std::vector<Document> documents,
 
 absl::StatusOr<bool> TakeConditions(Document& document, const std::vector<std::string>& profiles) {
   ProfileMatcher matcher(profiles);
-  return Applies(document, matcher);
+  absl::StatusOr<bool> applies = Applies(document, matcher);
+  document.profiles = matcher.named();
+  return applies;
 }
 
 bool IsConditional(json document) {

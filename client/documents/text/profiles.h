@@ -17,8 +17,8 @@ namespace conclave::config {
 absl::StatusOr<Document> MergeDocuments(std::vector<Document> documents,
                                         const std::vector<std::string>& profiles);
 
-// Removes the conditions from a document that is a map, and returns true if they hold.
-// InvalidArgument: a condition is invalid.
+// Removes the conditions from a document that is a map, and returns true if they hold. Sets the
+// document's `profiles` to those that they name. InvalidArgument: a condition is invalid.
 absl::StatusOr<bool> TakeConditions(Document& document, const std::vector<std::string>& profiles);
 
 // Returns true if the document applies only under a condition.

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cmath>
 #include <cstdint>
+#include <map>
 #include <sstream>
 #include <utility>
 
@@ -102,9 +103,11 @@ absl::Status AddTomlNode(std::string_view key, const toml::node& node, std::size
   if (!node.is_value() && depth == kLevelsMax) return TomlError(node.source(), TomlTooDeep());
   if (const toml::table* table = node.as_table()) {
     value = nlohmann::json::object();
-    for (const auto& [name, member] : *table) {
+    std::multimap<toml::source_position, std::string_view> names;  // toml++ sorts by name
+    for (const auto& [name, member] : *table) names.emplace(name.source().begin, name.str());
+    for (const auto& [position, name] : names) {
       absl::Status status =
-          AddTomlNode(name.str(), member, depth + 1, value[std::string(name.str())], lines);
+          AddTomlNode(name, table->at(name), depth + 1, value[std::string(name)], lines);
       if (!status.ok()) return status;
     }
   } else if (const toml::array* array = node.as_array()) {

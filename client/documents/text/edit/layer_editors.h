@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "client/documents/text/document.h"
 #include "client/documents/text/edit/layers.h"
 #include "nlohmann/json.hpp"
 
@@ -26,10 +27,15 @@ struct LayerStack {
 // Returns a verified text. Falls back to JSON, with a warning, if no YAML text has the value.
 LayeredText LayerYaml(const LayerStack& stack);
 
-// Each proposes a text, which its caller verifies. InvalidArgument: the text would be too long.
+// Each returns a verified text. InvalidArgument: it would not have the merged value.
+absl::StatusOr<LayeredText> LayerProperties(const LayerStack& stack);
+absl::StatusOr<LayeredText> LayerEnv(const LayerStack& stack);
+
+// Proposes a text, which its caller verifies. InvalidArgument: the text would be too long.
 absl::StatusOr<std::string> LayerToml(const LayerStack& stack);
-absl::StatusOr<std::string> LayerProperties(const LayerStack& stack);
-absl::StatusOr<std::string> LayerEnv(const LayerStack& stack);
+
+// Returns InvalidArgument unless a merged text was parsed, and has the value.
+absl::Status VerifyMerged(const absl::StatusOr<Document>& parsed, const nlohmann::json& value);
 
 struct Splice {
   std::size_t begin = 0;

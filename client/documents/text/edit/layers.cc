@@ -18,24 +18,26 @@ namespace {
 
 absl::StatusOr<LayeredText> LayerAndVerify(std::string_view format, const LayerStack& stack) {
   if (format.empty() || format == kYamlFormat) return LayerYaml(stack);
-  absl::StatusOr<std::string> text = format == kTomlFormat  ? LayerToml(stack)
-                                     : format == kEnvFormat ? LayerEnv(stack)
-                                                            : LayerProperties(stack);
+  if (format == kPropertiesFormat) return LayerProperties(stack);
+  if (format == kEnvFormat) return LayerEnv(stack);
+  absl::StatusOr<std::string> text = LayerToml(stack);
   if (!text.ok()) return text.status();
-  const absl::StatusOr<Document> result = format == kTomlFormat  ? ReadToml(*text)
-                                          : format == kEnvFormat ? ReadEnv(*text)
-                                                                 : ReadProperties(*text, {});
-  if (!result.ok()) {
-    return absl::InvalidArgumentError(fmt::format("the merged text would be invalid: {}",
-                                                  std::string(result.status().message())));
-  }
-  if (result->value != stack.value) {
-    return absl::InvalidArgumentError("the merged text would not have the merged value");
-  }
+  if (absl::Status status = VerifyMerged(ReadToml(*text), stack.value); !status.ok()) return status;
   return LayeredText{.text = *std::move(text)};
 }
 
 }  // namespace
+
+absl::Status VerifyMerged(const absl::StatusOr<Document>& parsed, const nlohmann::json& value) {
+  if (!parsed.ok()) {
+    return absl::InvalidArgumentError(fmt::format("the merged text would be invalid: {}",
+                                                  std::string(parsed.status().message())));
+  }
+  if (parsed->value != value) {
+    return absl::InvalidArgumentError("the merged text would not have the merged value");
+  }
+  return absl::OkStatus();
+}
 
 std::string WithSplices(std::string_view text, std::vector<Splice> splices) {
   std::ranges::stable_sort(splices, {},
@@ -82,7 +84,7 @@ absl::StatusOr<LayeredText> ApplyLayers(
   return result;
 }
 
-std::string JsonForYamlReaders(const nlohmann::json& value) {
+std::string JsonForYamlReaders(const nlohmann::ordered_json& value) {
   const std::string plain = value.dump(2);
   const auto may_need_escape = [](char c) { return static_cast<unsigned char>(c) >= 0x7f; };
   std::string text;

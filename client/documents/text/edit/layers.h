@@ -19,7 +19,7 @@ struct LayeredText {
 
 // Returns a YAML, TOML, properties or env document with the changes of its layers, which are names
 // and texts. Untouched parts keep their comments, order and spelling, and a layer's values keep the
-// layer's spelling. Active Spring profiles are applied, and the others are left out. `format` is
+// layer's spelling. Spring profiles that no layer selects stay separate documents. `format` is
 // the recorded one. Parses the result to verify its value. InvalidArgument: a text is invalid, or
 // the result exceeds a limit.
 absl::StatusOr<LayeredText> ApplyLayers(
@@ -27,7 +27,7 @@ absl::StatusOr<LayeredText> ApplyLayers(
     const std::vector<std::pair<std::string, std::string>>& layers);
 
 // Returns the value as indented JSON that parsers of YAML 1.1 and 1.2 read as the same value.
-std::string JsonForYamlReaders(const nlohmann::json& value);
+std::string JsonForYamlReaders(const nlohmann::ordered_json& value);
 
 // Returns a warning if the keys or values of a properties text depend on the reader's encoding, and
 // an empty string otherwise.

@@ -79,13 +79,74 @@ TEST(LayersTest, ProfilesAndLayersWinOverDottedKeys) {
   ExpectLayered(
       "yaml",
       {{"a: no # c\n---\nspring.profiles: dev\na: 2\n" + prod + "b: on\n", "{}",
-        "a: no # c\nb: on\n"},
-       {"spring.profiles: dev\n" + prod + "b: on\n", "{}", "---\nb: on\n"},
+        "a: no # c\nb: on\n---\nspring.profiles: dev\na: 2\n"},
+       {"spring.profiles: dev\n" + prod + "b: on\n", "{}",
+        "---\nb: on\n---\nspring.profiles: dev\n"},
        {"s.port: 1\n" + prod + "s:\n  port: 2\n", "{}", "s.port: 1\ns:\n  port: 2\n", "has both"},
        {"s:\n  host: h # c\ns.port: 1\n", "s: {port: 2}",
         "s.port: 1\ns:\n  host: h # c\n  port: 2\n", "\"/s.port\" and \"/s/port\""},
        {"s.list: [1, 2]\nb: 1\n", "s: {list: [3]}", "b: 1\ns: {list: [3]}\n", "leaves out"},
        {"s.port: 1\ns: {port: 2}\n", "b: 1", "s.port: 1\ns: {port: 2}\nb: 1\n"}});
+}
+
+std::string On(const std::string& condition) {
+  return "---\nspring.config.activate.on-profile: '" + condition + "'\n";
+}
+
+TEST(LayersTest, KeepsTheProfilesThatNoLayerSelects) {
+  for (const char* condition : {"dev", "!dev", "prod & eu"}) {
+    const std::string kept = On(condition) + "b:  no # c\n";
+    ExpectLayered("yaml",
+                  {{"a: 1\n" + kept, "a: 2", "a: 2\n" + kept},
+                   {"a: 1", "a: 2\n" + kept, "a: 2\n" + kept},
+                   {"%YAML 1.2\n" + kept + "---\na: |\n x", "{}", "---\na: \"x\"\n" + kept}});
+  }
+  ExpectLayered("yaml",
+                {{"a: 1\n" + On("!prod") + "b: 2\n" + On("default") + "c: 3\n", "{}", "a: 1\n"},
+                 {"a: 1\n" + On("default, prod") + "a: 2\n", "{}", "a: 2\n"},
+                 {"a: 1\n" + On("default"), "{}", "a: 1\n" + On("default"), "\"default\""}});
+  ExpectLayered("properties", {{"a=1\n# c\n!---\nspring.profiles=dev\n# d\nb=2", "a=2",
+                                "a=2\n# c\n!---\nspring.profiles=dev\n# d\nb=2"},
+                               {"spring.profiles=dev\na=1\\", "#---\nspring.profiles=eu\n",
+                                "#---\nspring.profiles=dev\na=1\\\n\n#---\nspring.profiles=eu\n"}});
+}
+
+TEST(LayersTest, LayersWinOverKeptProfiles) {
+  const std::string dev = On("dev");
+  ExpectLayered(
+      "yaml", {{"a: 1\n" + dev + "s:\n  max-size: &x 2\nb: *x\n", "s.maxSize: 3",
+                "a: 1\ns.maxSize: 3\n" + dev + "b: 2\n"},
+               {"a: 1\n" + dev + "spring.b: 2\nc: 3\n", "spring: null", "a: 1\n" + dev + "c: 3\n"},
+               {"a: 1\n" + dev + "a.b: 2\n", "a: 3", "a: 3\n" + dev + "a.b: 2\n"}});
+  ExpectLayered("properties",
+                {{"#---\nspring.profiles=dev\nl[0]=1\nl[1]=2\nm[a]=3\n", "l=4\nm[b]=5",
+                  "l=4\nm[b]=5\n#---\nspring.profiles=dev\nm[a]=3\n"}});
+}
+
+TEST(LayersTest, WarnsWhereSpringMergesInAnotherWay) {
+  const std::string group = "spring.profiles.group.prod: [db, other]\n" + On("db");
+  const std::string active = "spring.profiles.active: ${PROFILE:dev}\n" + On("dev");
+  ExpectLayered(
+      "yaml", {{"a-b: 1\n" + On("prod") + "aB: 2\n", "{}", "a-b: 1\naB: 2\n", R"("a-b" and "aB")"},
+               {"a-b: 1\nc: 1\n", "{a-b: null, aB: 2}", "c: 1\naB: 2\n"},
+               {"a: 1\nA: 2\n", "b: 3", "a: 1\nA: 2\nb: 3\n"},
+               {group, "{}", group, "the profile \"db\""},
+               {active, "{}", active, "the profile \"dev\""}});
+  ExpectLayered("properties",
+                {{"l[0]=1\nl[1]=2\n", "l[0]=3", "l[0]=3\nl[1]=2\n", "keeps \"l[1]\""},
+                 {"l=1,2\n", "l[0]=3", "l=1,2\nl[0]=3\n", "whole list"},
+                 {"l[0]=1\nl[1]=2\n#---\nl[0]=3\n", "l[0]=4\nl[1]=5",
+                  "l[0]=1\nl[1]=2\n#---\nl[0]=4\nl[1]=5\n"},
+                 {"l[0]=1\n#---\na=1\n", "l[0]=2\nl[1]=3", "l[0]=2\nl[1]=3\n#---\na=1\n"}});
+}
+
+TEST(LayersTest, EnvVariablesFollowThoseThatTheyUse) {
+  const std::string uses = "export URL=${HOST}\nPING=$URL/ping\n";
+  const std::string layer = "DOMAIN=eu\nHOST=db.${DOMAIN}\n";
+  ExpectLayered("env", {{"HOST=a\n" + uses, layer, "HOST=a\n" + uses + layer + uses},
+                        {"A=1\nB=$A\n", "A=$B/x", "A=1\nB=$A\nA=$B/x\n", "\"B\" uses"},
+                        {"P=$P:$A\n", "A=1", "P=$P:$A\nA=1\n", "\"P\" uses"},
+                        {"T=1\nB=$T$A\nT=2\n", "A=1", "T=1\nB=$T$A\nT=2\nA=1\n", "\"B\" uses"}});
 }
 
 TEST(LayersTest, UnrecordedYamlKeepsItsValue) {
@@ -112,7 +173,7 @@ TEST(LayersTest, PropertiesAndEnvKeepUntouchedText) {
                   "# c\nz : M\\u00fc\nb=2\nc \\=3\nn = 4\n"},
                  {"a=1\\", "b=2\\", "a=1\\\n\nb=2\\\n\n"},
                  {"a=1\n#---\nspring.profiles=dev\na=2\n#---\nspring.profiles=prod\na=3\n", "b=4",
-                  "a=1\n#---\na=3\nb=4\n"}});
+                  "a=1\n#---\na=3\nb=4\n#---\nspring.profiles=dev\n"}});
   ExpectLayered("env", {{"export A=\"1\" # c\nB=2", "A='$x'\nC=\"a\\$\"",
                          "export A='$x' # c\nB=2\nC=\"a\\$\"\n"},
                         {"A= 1\nB=\"2\"# c\nC=3 # d\n", "A=#\nB=x\nC=", "A=#\nB=x # c\nC='' # d\n"},

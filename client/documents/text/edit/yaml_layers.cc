@@ -7,10 +7,10 @@
 
 #include "client/documents/text/edit/editors.h"
 #include "client/documents/text/edit/layer_editors.h"
+#include "client/documents/text/edit/profile_plan.h"
 #include "client/documents/text/edit/yaml_tree.h"
 #include "client/documents/text/edit/yaml_writer.h"
 #include "client/documents/text/json_reader.h"
-#include "client/documents/text/profiles.h"
 #include "client/documents/text/yaml_reader.h"
 
 namespace conclave::config {
@@ -26,10 +26,10 @@ class YamlSplicer {
         block_scalars_(block_scalars) {}
 
   // Returns nullopt if the text would be too long.
-  std::optional<std::string> Write(bool keeps_layout) {
+  std::optional<std::string> Write(bool keeps_layout, bool is_first) {
     const YamlPart part{.ref = root_.ref, .value = &root_};
     if (keeps_layout && StaysInPlace(part)) {
-      at_ = DocumentBegin();
+      at_ = DocumentBegin(is_first);
       Keep(part, /*in_flow=*/false);
       CopyTo(DocumentEnd());
     } else {
@@ -42,15 +42,16 @@ class YamlSplicer {
   }
 
  private:
-  std::size_t DocumentBegin() const {
-    if (root_.ref.index == 0) return 0;
+  std::size_t DocumentBegin(bool is_first) const {
+    if (is_first && root_.ref.index == 0) return 0;
     return text_.rfind("\n---", root_.ref.node().at) + 1;
   }
 
   std::size_t DocumentEnd() const {
     const YamlNode& root = root_.ref.node();
     if (root.next == nodes_.size()) return text_.size();
-    return std::min(text_.find("\n---", root.end), text_.find("\n...", root.end)) + 1;
+    const std::string_view head = text_.substr(0, text_.find("\n---", root.end));
+    return std::min(head.size(), head.find("\n...", root.end)) + 1;
   }
 
   std::string_view Slice(std::size_t begin, std::size_t end) const {
@@ -201,7 +202,7 @@ class YamlSplicer {
 };
 
 // Removes the keys that `before` has and `after` lacks.
-void RemoveConditions(YamlValue& map, const nlohmann::json& before, const nlohmann::json& after) {
+void RemoveMissingKeys(YamlValue& map, const nlohmann::json& before, const nlohmann::json& after) {
   if (before == after) return;
   OpenMap(map);
   map.changed = true;
@@ -209,29 +210,53 @@ void RemoveConditions(YamlValue& map, const nlohmann::json& before, const nlohma
     if (const auto kept = after.find(member.key()); kept == after.end()) {
       RemoveMember(map, member.key());
     } else {
-      RemoveConditions(map.index.at(member.key())->value, *member, *kept);
+      RemoveMissingKeys(map.index.at(member.key())->value, *member, *kept);
     }
   }
 }
+
+// A document of the result, and the value that its text must have.
+struct YamlOutput {
+  YamlValue root = {};
+  nlohmann::json value = {};
+};
 
 // Merges the texts as the reader merges their values.
 class YamlMerger {
  public:
   explicit YamlMerger(const LayerStack& stack) : stack_(stack) {}
 
-  // Returns nullopt if libyaml cannot read a text, which is possible without a recorded format.
-  std::optional<YamlValue> Merge() {
-    std::optional<YamlValue> root;
-    for (const std::string& text : stack_.texts) {
-      std::optional<YamlValue> value = ValueOf(text);
-      if (!value.has_value()) return std::nullopt;
-      if (root.has_value()) {
-        MergeYaml(*root, *std::move(value), YamlNulls::kRemove);
+  // Returns the merged document, and then the kept ones. Returns none if libyaml cannot read a
+  // text, which is possible without a recorded format.
+  std::vector<YamlOutput> Merge(std::vector<std::string>& warnings) {
+    for (std::size_t text = 0; text < stack_.texts.size(); ++text) {
+      if (!AddDocuments(text, stack_.texts[text])) return {};
+    }
+    std::vector<PlannedDocument> plan = documents_;
+    if (stack_.has_profiles) warnings = PlanProfiles(plan, stack_.profiles);
+    std::vector<YamlOutput> outputs(1);
+    outputs[0].value = stack_.has_profiles ? MergedValueOf(plan) : stack_.value;
+    std::vector<std::optional<YamlValue>> texts(stack_.texts.size());
+    for (std::size_t i = 0; i < plan.size(); ++i) {
+      if (plan[i].use == PlannedDocument::Use::kDrop) continue;
+      YamlValue value{.ref = roots_[i], .rank = i};
+      RemoveMissingKeys(value, documents_[i].value, plan[i].value);
+      std::optional<YamlValue>& merged = texts[plan[i].text];
+      if (plan[i].use == PlannedDocument::Use::kKeep) {
+        outputs.push_back({std::move(value), std::move(plan[i].value)});
+      } else if (merged.has_value()) {
+        MergeYaml(*merged, std::move(value), YamlNulls::kKeep);
       } else {
-        root = std::move(value);
+        merged = std::move(value);
       }
     }
-    return root;
+    const YamlRef empty{Parse("{}\n"), 0};
+    outputs[0].root = std::move(texts[0]).value_or(YamlValue{.ref = empty});
+    for (std::size_t i = 1; i < texts.size(); ++i) {
+      MergeYaml(outputs[0].root, std::move(texts[i]).value_or(YamlValue{.ref = empty}),
+                YamlNulls::kRemove);
+    }
+    return outputs;
   }
 
  private:
@@ -244,37 +269,27 @@ class YamlMerger {
     return plain == text ? nullptr : Parse(plain);
   }
 
-  // Merges the documents of one text that apply.
-  std::optional<YamlValue> ValueOf(const std::string& text) {
+  // Adds the documents of one text that are not empty. Returns false if it cannot be read.
+  bool AddDocuments(std::size_t number, const std::string& text) {
     const YamlSource* const source = Parse(text);
-    if (source == nullptr || source->nodes.empty()) return std::nullopt;
+    if (source == nullptr || source->nodes.empty()) return false;
     absl::StatusOr<std::vector<Document>> documents = YamlDocuments(source->text, source->nodes);
-    if (!documents.ok()) return std::nullopt;
-    std::optional<YamlValue> merged;
-    bool all_empty = true;
-    YamlRef root{source, 0};
+    if (!documents.ok()) return false;
+    const std::size_t before = roots_.size();
+    YamlRef next{source, 0};
     for (Document& document : *documents) {
-      YamlValue value{.ref = std::exchange(root, root.Next()), .rank = ++rank_};
-      if (value.ref.node().omitted) continue;
-      all_empty = false;
-      if (stack_.has_profiles && document.value.is_object()) {
-        const nlohmann::json before = document.value;
-        if (!TakeConditions(document, stack_.profiles).value_or(false)) continue;
-        RemoveConditions(value, before, document.value);
-      }
-      if (merged.has_value()) {
-        MergeYaml(*merged, std::move(value), YamlNulls::kKeep);
-      } else {
-        merged = std::move(value);
-      }
+      const YamlRef root = std::exchange(next, next.Next());
+      if (root.node().omitted) continue;
+      roots_.push_back(root);
+      documents_.push_back({.text = number, .value = std::move(document.value)});
     }
-    if (merged.has_value()) return merged;
-    return ValueOf(all_empty ? "null\n" : "{}\n");
+    return roots_.size() > before || AddDocuments(number, "null\n");
   }
 
   const LayerStack& stack_;
   std::deque<YamlSource> sources_;
-  std::size_t rank_ = 0;
+  std::vector<PlannedDocument> documents_;
+  std::vector<YamlRef> roots_;  // one for each document
 };
 
 bool YamlHasValue(const std::string& text, const nlohmann::json& value) {
@@ -284,32 +299,52 @@ bool YamlHasValue(const std::string& text, const nlohmann::json& value) {
   return documents.ok() && documents->size() == 1 && documents->front().value == value;
 }
 
+// Appends a verified document to the result. Returns false if no text has its value.
+bool AppendYaml(const YamlOutput& output, bool is_last, LayeredText& result) {
+  const bool is_first = result.text.empty();
+  // A block scalar can absorb the lines that come to follow it, so the second attempt has none.
+  // The third is for rare syntax, such as `? key`.
+  for (int attempt = 1; attempt <= 3; ++attempt) {
+    const bool keeps_layout = attempt < 3;
+    std::optional<std::string> text =
+        YamlSplicer(output.root, attempt == 1).Write(keeps_layout, is_first);
+    if (!text.has_value() || result.text.size() > kLayeredTextMax) break;
+    if (!is_first && !text->starts_with("---\n") && !text->starts_with("--- ")) {
+      text->insert(0, "---\n");
+    }
+    if (!is_last && !text->ends_with('\n')) *text += '\n';
+    if (!YamlHasValue(*text, output.value)) continue;
+    if (!keeps_layout) {
+      result.warnings.emplace_back(
+          "the layers cannot be applied to the document's layout, so the file has the same "
+          "values and order, but no comments");
+    }
+    result.text += *text;
+    return true;
+  }
+  return false;
+}
+
 }  // namespace
 
 LayeredText LayerYaml(const LayerStack& stack) {
   YamlMerger merger(stack);
-  if (std::optional<YamlValue> root = merger.Merge()) {
-    nlohmann::json value = stack.value;
-    LayeredText result{.warnings = ResolveDottedKeys(*root, value)};
-    // A block scalar can absorb the lines that come to follow it, so the second attempt has none.
-    // The third is for rare syntax, such as `? key`.
-    for (int attempt = 1; attempt <= 3; ++attempt) {
-      const bool keeps_layout = attempt < 3;
-      std::optional<std::string> text = YamlSplicer(*root, attempt == 1).Write(keeps_layout);
-      if (!text.has_value()) break;
-      if (!YamlHasValue(*text, value)) continue;
-      if (!keeps_layout) {
-        result.warnings.emplace_back(
-            "the layers cannot be applied to the document's layout, so the file has the same "
-            "values and order, but no comments");
-      }
-      result.text = *std::move(text);
-      return result;
+  LayeredText result;
+  std::vector<YamlOutput> outputs = merger.Merge(result.warnings);
+  if (!outputs.empty()) {
+    for (std::string& warning : ResolveDottedKeys(outputs[0].root, outputs[0].value)) {
+      result.warnings.push_back(std::move(warning));
     }
+  }
+  for (const YamlOutput& output : outputs) {
+    const bool is_last = &output == &outputs.back();
+    if (!AppendYaml(output, is_last, result)) break;
+    if (is_last) return result;
   }
   return {.text = JsonForYamlReaders(stack.value),
           .warnings = {"the layers cannot be applied to the document's text, so the file is JSON "
-                       "with sorted keys and the types of YAML 1.2, in which `no` is a string"}};
+                       "with sorted keys, no profile documents, and the types of YAML 1.2, in "
+                       "which `no` is a string"}};
 }
 
 }  // namespace conclave::config
