@@ -42,7 +42,6 @@ void AddFailedInstances(const Rollouts& rollouts, Check& check) {
 }  // namespace
 
 std::string StallOf(const RolloutFacts& rollout, int64_t now_seconds) {
-  // A stopped rollout may keep its controller, which abandons it if instances fail.
   if (!rollout.stopped.empty()) {
     return fmt::format("has stopped at {} %: {}", rollout.percent, rollout.stopped);
   }

@@ -87,7 +87,7 @@ class ReadingCommand::Adapter : public config::Consumer {
     if (IsOver()) return absl::CancelledError("interrupted");
     const config::Secrets secrets(texts.schema);
     // This stays set, because a check or a reload may also quote the previous file.
-    if (!once_ && !secrets.empty()) has_secrets_ = true;
+    if (!once_ && (!secrets.empty() || command_->MayHaveOwnSecrets())) has_secrets_ = true;
     absl::StatusOr<std::string> prepared = command_->Prepare(texts, value, *signals_);
     const bool is_new = std::exchange(rejection_, prepared.status()) != prepared.status();
     if (!prepared.ok()) {

@@ -41,6 +41,8 @@ class ReadingCommand : public Command {
 
   // Checks the service that uses the value.
   virtual absl::Status CheckHealth(const Signals& signals) { return health_.RunOnce(signals); }
+  // Returns true if errors may quote a secret that no schema marks.
+  virtual bool MayHaveOwnSecrets() const { return false; }
   // Called once if the command starts without a usable version.
   virtual void OnUnavailable(const std::string& /*cause*/) {}
   // Called before the reader reports that it leaves in good order.

@@ -38,7 +38,8 @@ class Render : public ReadingCommand {
     plan_ = flags_.Plan(words.All());
     CheckFlags();
     if (plan_.action == Action::kDryRun) PrepareDryRun();
-    const Signals signals;
+    const Signals signals(plan_.action == Action::kFollow ? Signals::Set::kReloadable
+                                                          : Signals::Set::kInterrupts);
     const absl::Cleanup finish = [&] {
       refresher_.reset();
       writer_.reset();
@@ -195,6 +196,8 @@ class Render : public ReadingCommand {
   absl::Status Apply(const std::string& version, const Signals&) override {
     return writer_->Reload(version);
   }
+
+  bool MayHaveOwnSecrets() const override { return !plan_.environment.empty(); }
 
   Pause Maintain() override {
     const std::chrono::milliseconds longest = refresher_->Step();

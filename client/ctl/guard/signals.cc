@@ -24,15 +24,17 @@ Signals::Signals(Set set) : set_(set) {
       sigaddset(&taken, signal);
     }
     for (int signal = SIGRTMIN; signal <= SIGRTMAX; ++signal) sigaddset(&taken, signal);
-  } else if (sigismember(&inherited_.ignored, SIGHUP) == 1) {
+  } else if (set == Set::kInterrupts && sigismember(&inherited_.ignored, SIGHUP) == 1) {
     sigdelset(&taken, SIGHUP);
   }
   pthread_sigmask(SIG_BLOCK, &taken, &inherited_.blocked);
+  if (set == Set::kReloadable) sigdelset(&taken, SIGHUP);
   fd_ = signalfd(-1, &taken, SFD_NONBLOCK | SFD_CLOEXEC);
 }
 
 Signals::~Signals() {
   if (fd_ >= 0) close(fd_);
+  TakeReload();
   // A late signal must not replace the exit status of a wrapper's command.
   if (set_ != Set::kForwarded) pthread_sigmask(SIG_SETMASK, &inherited_.blocked, nullptr);
 }
@@ -41,6 +43,14 @@ std::optional<int> Signals::Take() const {
   signalfd_siginfo info{};
   if (read(fd_, &info, sizeof info) != sizeof info) return std::nullopt;
   return static_cast<int>(info.ssi_signo);
+}
+
+bool Signals::TakeReload() const {
+  sigset_t reload;
+  sigemptyset(&reload);
+  sigaddset(&reload, SIGHUP);
+  const timespec at_once{};
+  return set_ == Set::kReloadable && sigtimedwait(&reload, nullptr, &at_once) == SIGHUP;
 }
 
 bool Signals::IsFatal(int signal) const {

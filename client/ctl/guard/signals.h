@@ -18,6 +18,7 @@ class Signals {
  public:
   enum class Set {
     kInterrupts,  // SIGINT, SIGTERM, and SIGHUP unless it is ignored
+    kReloadable,  // SIGINT and SIGTERM; SIGHUP is left for TakeReload
     kForwarded,   // all signals that a wrapper forwards; they stay blocked until the process exits
   };
 
@@ -30,6 +31,8 @@ class Signals {
   int fd() const { return fd_; }
   // Returns the next pending signal, if there is one.
   std::optional<int> Take() const;
+  // With kReloadable, returns true if SIGHUP has arrived since the last call.
+  bool TakeReload() const;
   // Returns true if the signal would have terminated this process in its inherited state.
   bool IsFatal(int signal) const;
   const InheritedSignals& inherited() const { return inherited_; }

@@ -131,6 +131,15 @@ absl::Status FileWriter::Refresh(std::optional<SourceValues> sources) {
   return status;
 }
 
+void FileWriter::ReadTemplates() {
+  const std::lock_guard lock(mutex_);
+  try {
+    plan_.outputs = WithCurrentTemplates(plan_.outputs);
+  } catch (const Failure& failure) {
+    Warn(fmt::format("keeping the old templates: {}", failure.what()));
+  }
+}
+
 absl::Status FileWriter::Reload(const std::string& what) {
   const std::lock_guard lock(mutex_);
   if (!files_ || plan_.reload.empty() || !files_->IsReloadPending()) return absl::OkStatus();

@@ -20,7 +20,7 @@ namespace conclave::ctl {
 
 class FileWriter {
  public:
-  // Locks the files, unless the plan only prints. Throws Failure. The arguments must outlive it.
+  // Locks the files, unless the plan only prints. Throws Failure. `signals` must outlive it.
   FileWriter(const RenderPlan& plan, std::chrono::nanoseconds exec_timeout, const Signals& signals);
 
   // Writes the files for a version, and returns its description. The sources must be set. After an
@@ -29,6 +29,8 @@ class FileWriter {
   // Sets the sources, if they are given, and writes the files for them and the accepted version.
   // Writes nothing while one of the two is lacking.
   absl::Status Refresh(std::optional<SourceValues> sources);
+  // Reads the templates again, for later writes. After an error it warns, and keeps the old ones.
+  void ReadTemplates();
   // Runs the reload if one is pending. `what` is for the notice, and may be empty.
   absl::Status Reload(const std::string& what);
 
@@ -47,7 +49,7 @@ class FileWriter {
                      const std::vector<std::string>& paths, const RenderedVersion* version) const;
   void NotifyOnce(const std::string& line);
 
-  const RenderPlan& plan_;
+  RenderPlan plan_;
   const std::chrono::nanoseconds exec_timeout_;
   const Signals& signals_;
   std::mutex mutex_;

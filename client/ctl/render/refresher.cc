@@ -99,6 +99,11 @@ void Refresher::Update() {
 
 std::chrono::milliseconds Refresher::Step() {
   if (watch_) TakeEvents();
+  if (signals_.TakeReload()) {
+    PrintNotice("rendering again after SIGHUP");
+    writer_.ReadTemplates();
+    due_ = SteadyNow();
+  }
   // A new version may have repaired the error.
   if (sources_rejected_ && !writer_.RejectsSources()) due_ = SteadyNow();
   if (!due_ && writer_.IsOneDeleted()) {

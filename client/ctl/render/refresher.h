@@ -1,5 +1,5 @@
-// Renders again when a source has changed or a file was deleted, and retries what fails. New
-// versions of the configuration come from its reader instead. One thread.
+// Renders again after a change of a source, a deleted file or SIGHUP, and retries what fails.
+// New versions of the configuration come from its reader instead. One thread.
 #pragma once
 
 #include <chrono>

@@ -132,6 +132,16 @@ bool RenderPlan::HasTemplate() const {
                              [](const RenderOutput& output) { return output.layout.has_value(); });
 }
 
+std::vector<RenderOutput> WithCurrentTemplates(std::vector<RenderOutput> outputs) {
+  for (RenderOutput& output : outputs) {
+    std::error_code error;
+    if (output.template_path == "-" || std::filesystem::is_other(output.template_path, error))
+      continue;
+    output.layout = ReadTemplate(output.template_path);
+  }
+  return outputs;
+}
+
 void RenderFlags::AddTo(Flags& flags) {
   flags.Text("--to", to_, "the file to write; - prints the content once");
   flags.Text("--template", template_, "a Mustache template for the file's content");
@@ -176,15 +186,13 @@ std::vector<RenderOutput> RenderFlags::Outputs() const {
   if (!mode_.empty()) attributes.mode = ModeOf("--mode", mode_);
   if (to_.empty() && !template_.empty()) RejectRenderFlag("--template needs --to");
   std::vector<RenderOutput> outputs;
-  std::vector<std::string> templates{template_};
-  if (!to_.empty()) outputs.push_back({to_, ReadTemplate(template_), attributes});
+  if (!to_.empty()) outputs.push_back({to_, ReadTemplate(template_), attributes, template_});
   for (const std::string& file : files_) {
     const std::vector<std::string> parts = absl::StrSplit(file, ':');
     if (parts.size() < 2 || parts.size() > 3 || parts[1].empty()) {
       RejectRenderFlag("--file takes TEMPLATE:TARGET or TEMPLATE:TARGET:MODE, not " + file);
     }
-    outputs.push_back({parts[1], ReadTemplate(parts[0]), attributes});
-    templates.push_back(parts[0]);
+    outputs.push_back({parts[1], ReadTemplate(parts[0]), attributes, parts[0]});
     if (parts.size() == 3) outputs.back().attributes.mode = ModeOf("MODE in --file", parts[2]);
   }
   std::set<std::filesystem::path> targets;
@@ -195,8 +203,9 @@ std::vector<RenderOutput> RenderFlags::Outputs() const {
     if (!error && !targets.insert(target).second) {
       RejectRenderFlag("two outputs are the same file, " + output.path);
     }
-    for (const std::string& path : templates) {
-      if (output.path != "-" && std::filesystem::equivalent(path, output.path, error)) {
+    for (const RenderOutput& other : outputs) {
+      if (output.path != "-" &&
+          std::filesystem::equivalent(other.template_path, output.path, error)) {
         RejectRenderFlag(fmt::format("the output {} would overwrite a template", output.path));
       }
     }

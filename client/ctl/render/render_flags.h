@@ -18,6 +18,7 @@ struct RenderOutput {
   std::string path = {};
   std::optional<Template> layout = {};  // none: the file gets the document itself
   FileAttributes attributes = {};
+  std::string template_path = {};
 };
 
 struct RenderPlan {
@@ -39,6 +40,9 @@ struct RenderPlan {
   std::chrono::nanoseconds debounce_max{0};
   bool show_secrets = false;
 };
+
+// Returns the outputs with their templates read again, except from pipes. Throws Failure.
+std::vector<RenderOutput> WithCurrentTemplates(std::vector<RenderOutput> outputs);
 
 class RenderFlags {
  public:

@@ -90,6 +90,18 @@ class Files(ReaderTest):
         self.assertEqual((self.folder / "reloads").read_text(), "\n")
         self.assertEqual(sorted(os.listdir()), ["app.json", "checked", "out", "real", "reloads", "t"])
 
+    def test_renders_again_after_sighup_and_keeps_a_good_template(self):
+        self.publish({"n": 1})
+        render = self.start("render", "app", "--to", "out", "--template", self.tool.file("t", "{{n}}"))
+        self.wait_state("applied", 1)
+        for template in ("n={{n}}", "{{#n}}"):
+            self.tool.file("t", template)
+            self.out.write_text("by hand")
+            render.send_signal(signal.SIGHUP)
+            self.wait_text("n=1")
+        render.expect("keeping the old templates")
+        self.stop(render)
+
     def test_writes_opaque_text_byte_for_byte(self):
         text = "a {{b}} \u00e9\r\n\tno line end"
         self.tool.run("config", "publish", self.tool.file("site.conf", "recorded as text"))
