@@ -94,7 +94,7 @@ std::string On(const std::string& condition) {
 }
 
 TEST(LayersTest, KeepsTheProfilesThatNoLayerSelects) {
-  for (const char* condition : {"dev", "!dev", "prod & eu"}) {
+  for (const char* condition : {"dev", "!dev", "dev & eu"}) {
     const std::string kept = On(condition) + "b:  no # c\n";
     ExpectLayered("yaml",
                   {{"a: 1\n" + kept, "a: 2", "a: 2\n" + kept},
@@ -109,6 +109,23 @@ TEST(LayersTest, KeepsTheProfilesThatNoLayerSelects) {
                                 "a=2\n# c\n!---\nspring.profiles=dev\n# d\nb=2"},
                                {"spring.profiles=dev\na=1\\", "#---\nspring.profiles=eu\n",
                                 "#---\nspring.profiles=dev\na=1\\\n\n#---\nspring.profiles=eu\n"}});
+}
+
+TEST(LayersTest, ALayerThatSelectsAProfileReplacesTheActiveOnes) {
+  const std::string active = "spring.profiles.active: dev\n";
+  const std::string dev = On("dev") + "drop: true\n";
+  const std::string document = active + dev + On("prod") + "a: 1\n";
+  ExpectLayered("yaml", {{document, "{}", active + "a: 1\n", "leaves out the profiles"},
+                         {document, active, active + "a: 1\n" + dev, "the profile \"dev\""}});
+}
+
+TEST(LayersTest, WarnsAboutMixedConditionsAndImports) {
+  const std::string both = "a: 1\n" + On("prod & eu") + "a: 2\n";
+  ExpectLayered("yaml", {{both, "{}", both, "names both"},
+                         {"a: 1\n" + On("prod & !eu") + "a: 2\n", "{}", "a: 2\n", "names both"},
+                         {"a: 1\n" + On("eu & !prod") + "a: 2\n", "{}", "a: 1\n"},
+                         {"spring.config.import: a\n", "spring.config.import: b",
+                          "spring.config.import: b\n", "only the last"}});
 }
 
 TEST(LayersTest, LayersWinOverKeptProfiles) {

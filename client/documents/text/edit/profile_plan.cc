@@ -111,34 +111,86 @@ ProfileSelection Select(const json& value, const std::vector<std::string>& layer
   return selection;
 }
 
+// Returns the profiles that `spring.profiles.SETTING` can activate.
+Names ProfilesIn(const Properties& properties, const std::string& setting) {
+  Names profiles;
+  const auto found = properties.find(PropertyName("spring.profiles." + setting));
+  if (found == properties.end()) return profiles;
+  for (const auto& [key, value] : found->second) {
+    // The value is a list, has commas, or is a placeholder such as ${PROFILE:dev}.
+    Names words = absl::StrSplit(value->dump(), absl::ByAnyChar("[]\", :}"), absl::SkipEmpty());
+    profiles.merge(words);
+  }
+  return profiles;
+}
+
+// Returns the profiles that the configuration's document activates unless the service chooses one.
+// Returns none if a layer is among them, or sets them itself.
+std::vector<std::string> FallbackProfiles(const std::vector<PlannedDocument>& documents,
+                                          const std::vector<std::string>& layers) {
+  const Properties first = PropertiesOf(documents.front());
+  Names profiles = ProfilesIn(first, "active");
+  if (profiles.empty()) profiles = ProfilesIn(first, "default");
+  for (const std::string& profile : Names(profiles))
+    profiles.merge(ProfilesIn(first, "group." + profile));
+  for (const std::string& layer : layers) {
+    if (profiles.contains(layer)) return {};
+  }
+  for (const PlannedDocument& document : documents) {
+    if (document.text > 0 && !ProfilesIn(PropertiesOf(document), "active").empty()) return {};
+  }
+  return {profiles.begin(), profiles.end()};
+}
+
+// Returns the use of a document whose condition names a layer. Spring does not know the layers, so
+// a document that it would activate by mistake, such as `!prod`, is dropped.
+Use UseWithLayer(const json& value, const ProfileSelection& selection,
+                 const std::vector<std::string>& layers, Names& warnings) {
+  std::vector<std::string> others = selection.document.profiles;
+  if (Select(value, others).applies != selection.applies) {
+    warnings.emplace(
+        "a condition names both a layer and another profile, so it does not follow the service's "
+        "profiles; use layers for both, or for neither");
+  }
+  if (selection.applies) return Use::kMerge;
+  for (const std::string& layer : layers) std::erase(others, layer);
+  return Select(value, {}).applies || Select(value, others).applies ? Use::kDrop : Use::kKeep;
+}
+
 // Sets the uses, and returns the profiles that are left to Spring.
 Names ChooseUses(std::vector<PlannedDocument>& documents, const std::vector<std::string>& layers,
                  Names& warnings) {
   const bool layer_is_profile = std::ranges::any_of(documents, [&](const PlannedDocument& each) {
     return Select(each.value, layers).names_layer;
   });
+  std::vector<std::string> fallback;
+  if (layer_is_profile) fallback = FallbackProfiles(documents, layers);
   Names unselected;
   for (PlannedDocument& document : documents) {
     if (!IsConditional(document.value)) continue;
     ProfileSelection selection = Select(document.value, layers);
-    if (selection.applies && selection.names_layer) {
-      document.value = std::move(selection.document.value);
-      continue;
-    }
-    // Spring does not know the layers, so it would misjudge `!prod` or `default`.
-    const bool differs = selection.applies != Select(document.value, {}).applies;
-    if (differs && layer_is_profile) {
+    const bool differs = selection.applies != Select(document.value, fallback).applies;
+    document.use = Use::kKeep;
+    if (selection.names_layer) {
+      document.use = UseWithLayer(document.value, selection, layers, warnings);
+    } else if (differs && layer_is_profile) {
+      // Otherwise production would get the profile `default`, or `spring.profiles.active: dev`.
       document.use = selection.applies ? Use::kMerge : Use::kDrop;
-      document.value = std::move(selection.document.value);
-      continue;
-    }
-    if (differs) {
+      if (!fallback.empty()) {
+        warnings.emplace(
+            "a layer selects a profile, so the file leaves out the profiles that the document "
+            "activates; to keep them, set spring.profiles.active in the layer");
+      }
+    } else if (differs) {
       warnings.emplace(
           "the profile \"default\" is inactive in the merged value of a reader with layers, but "
           "Spring activates it unless the service has another profile");
     }
-    document.use = Use::kKeep;
-    unselected.insert(selection.document.profiles.begin(), selection.document.profiles.end());
+    if (document.use == Use::kKeep) {
+      unselected.insert(selection.document.profiles.begin(), selection.document.profiles.end());
+    } else {
+      document.value = std::move(selection.document.value);
+    }
   }
   for (const std::string& layer : layers) unselected.erase(layer);
   return unselected;
@@ -165,6 +217,11 @@ void WarnAboutLeftovers(const std::vector<PlannedDocument>& documents, const Pro
     const PlannedDocument& document = documents[i];
     if (document.use != Use::kMerge) continue;
     for (const auto& [name, keys] : PropertiesOf(document)) {
+      if (name == "spring.config.import." && seen.contains(name)) {
+        warnings.emplace(
+            "the merged value has only the last spring.config.import, where Spring would load "
+            "each; list all imports there");
+      }
       const auto found = merged.find(name);
       if (found == merged.end() || !found->second.contains(keys.begin()->first)) continue;
       if (!seen.insert(name).second) continue;
@@ -183,18 +240,12 @@ void WarnAboutActivations(const Properties& merged, const std::vector<std::strin
   std::vector<std::string> settings = {"active", "include", "default"};
   for (const std::string& layer : layers) settings.push_back("group." + layer);
   for (const std::string& setting : settings) {
-    const auto found = merged.find(PropertyName("spring.profiles." + setting));
-    if (found == merged.end()) continue;
-    for (const auto& [key, value] : found->second) {
-      // The value is a list, has commas, or is a placeholder such as ${PROFILE:dev}.
-      const Names words = absl::StrSplit(value->dump(), absl::ByAnyChar("[]\", :}"));
-      for (const std::string& profile : words) {
-        if (!unselected.contains(profile) || warnings.size() >= kSpringWarningsMax) continue;
-        warnings.insert(
-            fmt::format("{} can activate the profile {} in Spring, but not in the merged value; "
-                        "use a layer of that name, or change this key",
-                        Quoted(key), Quoted(profile)));
-      }
+    for (const std::string& profile : ProfilesIn(merged, setting)) {
+      if (!unselected.contains(profile) || warnings.size() >= kSpringWarningsMax) continue;
+      warnings.insert(
+          fmt::format("{} can activate the profile {} in Spring, but not in the merged value; "
+                      "use a layer of that name, or change this key",
+                      Quoted("spring.profiles." + setting), Quoted(profile)));
     }
   }
 }
