@@ -308,7 +308,7 @@ std::set<std::string> CheckReverts(const FolderPlan& plan, const ConfigUpdate& u
     names.insert(name);
     errors += fmt::format(
         "{0}: the folder reverts a change that an earlier apply is still rolling out; abandon it "
-        "with `conclavectl config rollback {0}`\n",
+        "with `conclavectl config rollback {0}`, or wait if it comes from another folder\n",
         name);
   }
   if (names.empty() || update.emergency) return names;
@@ -390,7 +390,7 @@ class ConfigApply : public ChangingCommand {
     if (!WantsJson(tool)) {
       Print(Visible(rollout) + " already has these texts, and keeps its stages\n");
     }
-    if (!dry_run_) return stages_.Follow(tool, result);
+    if (!dry_run_) return stages_.Follow(tool, result, /*joins=*/true);
     return WantsJson(tool) ? Report(tool, std::vector{result}) : kDone;
   }
 

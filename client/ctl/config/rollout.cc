@@ -292,11 +292,17 @@ std::string RolloutAdvice(const std::string& name) {
       name);
 }
 
-int FollowRollout(Tool& tool, const std::string& name, ConfigRolloutOptions options) {
+int FollowRollout(Tool& tool, const std::string& name, ConfigRolloutOptions options, bool joins) {
   const bool wants_json = WantsJson(tool);
   const std::int64_t version = options.version;
   const Signals signals;
-  const bool handed_over = HandOverToCluster(tool, name, options);
+  const bool is_running = joins && !options.force &&
+                          tool.client()
+                              .Get(config::ClusterControllerKey(name))
+                              .Wait()
+                              .value_or(std::nullopt)
+                              .has_value();
+  const bool handed_over = is_running || HandOverToCluster(tool, name, options);
   if (handed_over && !wants_json) {
     Print(fmt::format("{}: the cluster advances version {}, also if this command exits\n",
                       Visible(name), version));

@@ -29,7 +29,9 @@ class RolloutFlags {
 // Hands the rollout over to the cluster, or warns that only this process advances it, and blocks
 // until the version is in force. Throws Failure if the rollout is abandoned or stops, or at a
 // signal. JSON output is a list with one result, as for a publish without stages.
-int FollowRollout(Tool& tool, const std::string& name, ConfigRolloutOptions options);
+// With `joins`, a rollout that the cluster already advances keeps its user and its bake time.
+int FollowRollout(Tool& tool, const std::string& name, ConfigRolloutOptions options,
+                  bool joins = false);
 
 // Returns the commands that continue or abandon a rollout.
 std::string RolloutAdvice(const std::string& name);

@@ -122,10 +122,10 @@ void StageFlags::AddStages(Tool& tool, ConfigUpdate& update) const {
   if (!update.force) CheckReaders(tool, update);
 }
 
-int StageFlags::Follow(Tool& tool, const ConfigResult& result) const {
+int StageFlags::Follow(Tool& tool, const ConfigResult& result, bool joins) const {
   ConfigRolloutOptions options = rollout_.Options();
   options.version = result.version;
-  return FollowRollout(tool, result.name, std::move(options));
+  return FollowRollout(tool, result.name, std::move(options), joins);
 }
 
 ConfigSteps StageFlags::Steps() const {

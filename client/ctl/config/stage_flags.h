@@ -19,10 +19,10 @@ class StageFlags {
   // Rejects flags that are invalid or would have no effect.
   void Check() const;
   // Adds the stages, if there are any, to an update of one configuration. Fails if no running
-  // instance could try one of the texts that it changes.
+  // instance could try a part of the change.
   void AddStages(Tool& tool, ConfigUpdate& update) const;
   // Follows the rollout that a staged update has started, as FollowRollout does.
-  int Follow(Tool& tool, const ConfigResult& result) const;
+  int Follow(Tool& tool, const ConfigResult& result, bool joins = false) const;
 
  private:
   ConfigSteps Steps() const;

@@ -71,6 +71,9 @@ def a_revoked_user_stops_the_rollout(_cluster, root, publisher):
     begin(publisher, 4, "1h")
     wait_until(lambda: stage_of(root)["controller"] == "cluster" and "seconds_left" in stage_of(root), HANG_LIMIT_S, "the stage to bake")
     assert rendered(root) == [2, 4]
+    # The same commit again follows the rollout, and does not take it over.
+    with running(root, "config", "apply", str(root.folder / "git"), "--stages", "50") as command:
+        read_until(command, "^50 %")
     text = root.run("config", "status", "app")
     assert "advanced by the cluster (member m" in text and "as user ci)" in text and "time left: " in text, text
     root.run("user", "revoke-role", "ci", "ci")
