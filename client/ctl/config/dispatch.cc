@@ -2,60 +2,50 @@
 
 #include <fmt/format.h>
 
-#include <set>
+#include <algorithm>
 #include <string>
 #include <string_view>
-#include <vector>
 
 #include <CLI/CLI.hpp>
-#include "absl/strings/str_join.h"
 #include "client/ctl/config/names.h"
 
 namespace conclave::ctl {
 namespace {
 
-// Scripts override flags, so the last value counts, unless a service would lose a layer or a file.
-void ResolveRepeatedFlag(CLI::Option& flag) {
-  const std::string name = flag.get_name();
-  const std::vector<std::string> values = flag.results();
-  const std::string given = fmt::format("{} is given {} times", name, values.size());
-  const bool differ = std::set<std::string>(values.begin(), values.end()).size() > 1;
-  if (differ && name == "--to") {
-    throw Failure(kBadArguments, given + "; for several files, repeat --file TEMPLATE:TARGET");
-  }
-  if (differ && name == "--layers") {
-    const std::string all = absl::StrJoin(values, ",");
-    flag.clear();
-    flag.add_result(all)->run_callback();
-    Warn(fmt::format("{}, and is read as --layers {}", given, all));
-    return;
-  }
-  const bool is_list = name == "--labels" || name == "--only" || name == "--stages";
-  Warn(given + ", and only the last value is used" +
-       (is_list ? "; separate several values with commas" : ""));
-}
-
-// An empty value is only a warning, because scripts pass variables that may be empty.
-void CheckSingleValueFlags(CLI::App& app) {
+// These are warnings, because scripts override flags, and pass variables that may be empty. Only
+// a flag without which a rendered file would be wrong or missing is an error.
+void WarnOfDroppedFlags(const CLI::App& app) {
   GlobalOptions unused;
   CLI::App globals;
   AddGlobalFlags(globals, unused);
-  for (CLI::Option* const flag : app.get_options()) {
+  for (const CLI::Option* const flag : app.get_options()) {
     const std::string name = flag->get_name();
     const bool is_global = globals.get_option_no_throw(name) != nullptr;
     if (is_global || flag->count() == 0 ||
         flag->get_multi_option_policy() != CLI::MultiOptionPolicy::TakeLast) {
       continue;
     }
+    if (flag->count() > 1) {
+      std::string_view advice;
+      if (name == "--layers" || name == "--labels")
+        advice = "; separate several values with commas";
+      if (name == "--to") advice = "; for several files, repeat --file TEMPLATE:TARGET";
+      const auto& values = flag->results();
+      if (app.get_name().ends_with(" render") && (name == "--layers" || name == "--to") &&
+          std::ranges::count(values, values.back()) != std::ssize(values)) {
+        throw Failure(kBadArguments, fmt::format("{} has different values{}", name, advice));
+      }
+      Warn(fmt::format("{} is given {} times, and only the last value is used{}", name,
+                       flag->count(), advice));
+    }
     if (flag->results().back().empty() && name != "--message") Warn(name + " has an empty value");
-    if (flag->count() > 1) ResolveRepeatedFlag(*flag);
   }
 }
 
 }  // namespace
 
-int RunConfigCommand(CLI::App& app, Command& command, Tool& tool, const Words& words) {
-  CheckSingleValueFlags(app);
+int RunConfigCommand(const CLI::App& app, Command& command, Tool& tool, const Words& words) {
+  WarnOfDroppedFlags(app);
   tool.WaitForRateLimits();
   if (tool.options().hex) Warn("--hex has no effect on `config` commands");
   try {

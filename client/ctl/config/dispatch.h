@@ -6,8 +6,8 @@
 
 namespace conclave::ctl {
 
-// Resolves the repeated flags in `app`, warns of those without effect, and runs the command.
-// If it fails because a document does not exist, the Failure suggests a similar name.
-int RunConfigCommand(CLI::App& app, Command& command, Tool& tool, const Words& words);
+// Warns of flags in `app` that have no effect, and runs the command. If it fails because a document
+// does not exist, the Failure suggests a similar name.
+int RunConfigCommand(const CLI::App& app, Command& command, Tool& tool, const Words& words);
 
 }  // namespace conclave::ctl

@@ -87,7 +87,7 @@ TEST(HelpTest, SuggestsTheCommandForATypo) {
       {"member rm a", "remove"},
       {"delete a", "del"},
       {"restore", "snapshot restore\" or \"backup restore"},
-      {"config re", "render\" or \"resume"}};
+      {"config re", "reader\" or \"render\" or \"resume"}};
   for (const auto& [typed, meant] : cases) {
     EXPECT_TRUE(ChosenName(typed).ends_with("\nDid you mean \"" + meant + "\"?"))
         << ChosenName(typed);

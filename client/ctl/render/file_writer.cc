@@ -4,6 +4,7 @@
 
 #include <utility>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
 #include "base/text.h"
@@ -18,11 +19,30 @@ std::string VersionLabel(const config::Texts& texts) {
                             : fmt::format("version {}", texts.version);
 }
 
+// A misspelt source looks like an empty one, and a truncated template is valid.
+absl::Status CheckNoneBlanked(const RenderPlan& plan, const std::vector<RenderedFile>& files) {
+  const auto is_blank = [](const std::string& text) {
+    return absl::StripAsciiWhitespace(text).empty();
+  };
+  for (std::size_t i = 0; i < files.size(); ++i) {
+    const std::string& path = plan.outputs[i].path;
+    if (!plan.outputs[i].layout || !is_blank(files[i].content.bytes)) continue;
+    if (is_blank(ReadTargetFile(path).value_or(std::nullopt).value_or(""))) continue;
+    return absl::InvalidArgumentError(path +
+                                      " would become blank; check the sources and the template, or "
+                                      "delete the file if that is intended");
+  }
+  return absl::OkStatus();
+}
+
 }  // namespace
 
 FileWriter::FileWriter(const RenderPlan& plan, std::chrono::nanoseconds exec_timeout,
                        const Signals& signals)
-    : plan_(plan), exec_timeout_(exec_timeout), signals_(signals) {
+    : plan_(plan),
+      exec_timeout_(exec_timeout),
+      signals_(signals),
+      rejects_blank_(!plan.sources.empty()) {
   using Action = RenderPlan::Action;
   if (plan.sources.empty()) sources_ = std::make_shared<const SourceValues>();
   if (plan.action == Action::kDryRun || plan.action == Action::kPrint) return;
@@ -73,6 +93,9 @@ absl::Status FileWriter::Write(const RenderedVersion* version, const Sources& so
     rendered_ = *std::move(rendered);
     return absl::OkStatus();
   }
+  if (rejects_blank_) {
+    if (absl::Status status = CheckNoneBlanked(plan_, *rendered); !status.ok()) return status;
+  }
   old_secrets_ = PossibleOldSecrets(plan_, *rendered);
   std::vector<FileContent> contents;
   for (RenderedFile& file : *rendered) contents.push_back(std::move(file.content));
@@ -86,6 +109,7 @@ absl::Status FileWriter::Write(const RenderedVersion* version, const Sources& so
       contents, {.before = check(plan_.check), .in_place = check(plan_.check_in_place)});
   if (!replaced.ok()) return replaced.status();
   written_sources_ = sources;
+  rejects_blank_ = false;
 
   std::vector<std::string> inputs;
   if (version != nullptr) inputs.push_back(VersionLabel(version->texts));
@@ -133,11 +157,21 @@ absl::Status FileWriter::Refresh(std::optional<SourceValues> sources) {
 
 void FileWriter::ReadTemplates() {
   const std::lock_guard lock(mutex_);
+  const std::vector<RenderOutput> old = plan_.outputs;
+  absl::Status status;
   try {
-    plan_.outputs = WithCurrentTemplates(plan_.outputs);
+    plan_.outputs = WithCurrentTemplates(old);
   } catch (const Failure& failure) {
-    Warn(fmt::format("keeping the old templates: {}", failure.what()));
+    status = absl::InvalidArgumentError(failure.what());
   }
+  if (status.ok() && written_sources_) {
+    rejects_blank_ = true;
+    status = Write(accepted_ ? &*accepted_ : nullptr, sources_, /*report_unchanged=*/true);
+    rejects_blank_ = false;
+  }
+  if (status.ok()) return;
+  plan_.outputs = old;
+  Warn("keeping the old templates: " + std::string(status.message()));
 }
 
 absl::Status FileWriter::Reload(const std::string& what) {

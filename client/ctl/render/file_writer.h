@@ -29,7 +29,7 @@ class FileWriter {
   // Sets the sources, if they are given, and writes the files for them and the accepted version.
   // Writes nothing while one of the two is lacking.
   absl::Status Refresh(std::optional<SourceValues> sources);
-  // Reads the templates again, for later writes. After an error it warns, and keeps the old ones.
+  // Reads the templates again and writes the files. If that fails, it warns and keeps the old ones.
   void ReadTemplates();
   // Runs the reload if one is pending. `what` is for the notice, and may be empty.
   absl::Status Reload(const std::string& what);
@@ -57,6 +57,7 @@ class FileWriter {
   std::optional<FileSet> files_;
   Sources sources_;          // the latest
   Sources written_sources_;  // null until the files are written
+  bool rejects_blank_;       // new sources or templates have not been written yet
   bool rejects_sources_ = false;
   std::optional<RenderedVersion> accepted_;
   std::vector<RenderedFile> rendered_;

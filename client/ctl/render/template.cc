@@ -183,6 +183,11 @@ class TemplateRenderer {
       if (variable == nullptr) Fail(tag, "reads a variable that no --env names");
       return variable->is_null() ? nullptr : variable;
     }
+    if (const std::size_t at = name.rfind(".@"); at != std::string_view::npos &&
+                                                 Find(name.substr(0, at)) != nullptr &&
+                                                 name.substr(at) != ".@entries") {
+      WarnAbout(tag, "has an unknown name after @, so it counts as missing");
+    }
     if (!has_sources_) return nullptr;
     const json& sources = *scopes_.front().value;
     const json* named = Member(sources, first);

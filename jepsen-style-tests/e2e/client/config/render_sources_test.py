@@ -192,9 +192,7 @@ class Sources(RenderTest):
             self.assertIn(message, self.render(*words.split(), status=128))
         self.assertRegex(self.render("app", "--layers", "prdo", "--to", "out", "--once"), 'no layer "prdo".*prod')
         self.assertIn("repeat --file", self.render("app", "--to", "a", "--to", "b", "--once", status=128))
-        self.tool.run("config", "publish", self.tool.file("app@eu.json", {"m": 3}))
-        self.assertIn("--layers prod,eu", self.render("app", "--layers", "prod", "--layers", "eu", "--to", "out", "--to", "out", "--once"))
-        self.assertEqual(json.loads(text_of("out")), {"n": 2, "m": 3})
+        self.assertIn("with commas", self.render("app", "--layers", "prod", "--layers", "eu", "--to", "out", "--once", status=128))
         self.assertIn("does not use $2", self.render("app", "--file", "t:a", "--file", "t:b", "--check", 'test -e "$1"', "--once"))
 
 
@@ -212,15 +210,17 @@ class Templates(RenderTest):
         for template, words, message in (("{{web.a | default 0}}", "--prefix web", "misses its key"),
                                          ("{{#web}}{{#a}}x{{/a}}{{/web}}", "--prefix web", "misses its key"),
                                          ("web {{#wbe}}x{{/wbe}}", "--group web", "which are: web"),
+                                         ("{{#web}}x{{/web}}\n", "--group web=wbe", "would become blank"),
                                          ("{{#if wbe}}x{{/if}}\n", "app --group web", "which are: web"),
                                          ("{{#wbe}}x{{/wbe}}", "--group web --file other:b", "which are: web")):
             self.assertIn(message, self.expand(template, words, status=3))
             self.assertEqual(text_of("out"), "good")
         for template, words, warning in (("{{web | length}}", "--prefix web", "lacks the final /"), ("{{web | length}}", "--group web=wbe", "has no keys"),
                                          ("{{n}}{{#tls}}x{{/tls}}", "app --group web", "no template uses the source web"),
-                                         ("{{#web}}{{/web}}{{#db}}x{{/db}}", "--group web", "{{db}} names no source")):
+                                         ("{{n}}{{#n.@entires}}x{{/n.@entires}}", "app", "unknown name after @"),
+                                         ("{{#web}}x{{/web}}{{#db}}x{{/db}}", "--group web", "{{db}} names no source")):
             self.assertIn(warning, self.expand(template, words))
-        for template, words in (("{{@json}}", "--group web"), ("{{#web}}{{#port}}x{{/port}}{{/web}}{{#web.b}}x{{/web.b}}", "--prefix web/"),
+        for template, words in (("{{@json}}", "--group web"), ("#{{#web}}{{#port}}x{{/port}}{{/web}}{{#web.b}}x{{/web.b}}", "--prefix web/"),
                                 ("{{#tls}}{{web.a}}{{/tls}}", "app --prefix web/")):
             self.assertNotIn("Warning", self.expand(template, words))
 
