@@ -1,12 +1,11 @@
-// Follows the configuration "checkout" through docs/reference/api.md, with Gson and Java 17:
-// java -cp gson.jar Settings.java
+// Follows the configuration "checkout" through docs/reference/api.md: java Settings.java
 import static java.nio.charset.StandardCharsets.UTF_8;
 
-import com.google.gson.Gson;
 import java.io.IOException;
 import java.io.PrintWriter;
 import java.net.URLDecoder;
 import java.net.URLEncoder;
+import java.util.regex.Pattern;
 
 public final class Settings {
   record Limits(int per_second) {}
@@ -14,10 +13,16 @@ public final class Settings {
   /** The value for the service's threads. It is null until the first `apply`. */
   static volatile Limits current;
 
+  /** The JDK has no JSON parser. Use yours here, as in `new Gson().fromJson(json, Limits.class)`. */
+  private static Limits parse(String json) {
+    var number = Pattern.compile("\"per_second\":(\\d+)[,}]").matcher(json);
+    return new Limits(number.find() ? Integer.parseInt(number.group(1)) : 0);
+  }
+
   /** Serves one request. An exception rejects the version, or fails the health check. */
   private static void handle(String[] fields) {
     if (fields[0].equals("check")) return; // throw while the service is unhealthy
-    Limits limits = new Gson().fromJson(decode(fields[2]), Limits.class);
+    Limits limits = parse(decode(fields[2]));
     if (limits.per_second() <= 0) throw new IllegalArgumentException("per_second must be above 0");
     if (fields[0].equals("apply")) {
       current = limits;

@@ -17,11 +17,12 @@ import urllib.request
 
 from cluster import HANG_LIMIT_S, Binary, ProductionCluster, wait_until
 from cluster.ports import reserve_ports
-from e2e.client.config.python_test import SERVICES, ServiceTest
+from e2e.client.config.python_test import ServiceTest
 from e2e.support import spring
 from e2e.support.nginx import nginx_command, nginx_configuration
 from e2e.support.settings import SERVER
 
+SERVICES = pathlib.Path(__file__).with_name("services")
 RESTART_DELAY_S = 1  # as with supervisord
 
 

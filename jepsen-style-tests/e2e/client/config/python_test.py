@@ -11,11 +11,9 @@ from e2e import REPOSITORY
 from e2e.client.config import pages
 from e2e.client.config.render_test import ReaderTest
 from e2e.client.lead.harness import children_of, exists
-from e2e.support import packages
 from e2e.support.ctl import Started
 from e2e.support.settings import BIN, CTL
 
-SERVICES = pathlib.Path(__file__).with_name("services")
 EXAMPLES = REPOSITORY / "client/examples/config"
 ONE_STAGE = ("--stages", "100", "--bake", "0s")
 
@@ -151,4 +149,4 @@ os.wait()""")
 
     def test_java(self):
         self.publish({"per_second": 10})
-        self.check_example(self.program("java", "-cp", packages.class_path(SERVICES / "pom.xml"), str(EXAMPLES / "Settings.java")))
+        self.check_example(self.program("java", str(EXAMPLES / "Settings.java")))

@@ -221,7 +221,7 @@ class Templates(RenderTest):
                                          ("{{#web}}x{{/web}}{{#db}}x{{/db}}", "--group web", "{{db}} names no source")):
             self.assertIn(warning, self.expand(template, words))
         for template, words in (("{{@json}}", "--group web"), ("#{{#web}}{{#port}}x{{/port}}{{/web}}{{#web.b}}x{{/web.b}}", "--prefix web/"),
-                                ("{{#tls}}{{web.a}}{{/tls}}", "app --prefix web/")):
+                                ("#{{#tls}}{{web.a}}{{/tls}}", "app --prefix web/")):
             self.assertNotIn("Warning", self.expand(template, words))
 
     def test_warns_of_a_respelled_number_without_quoting_it(self):
