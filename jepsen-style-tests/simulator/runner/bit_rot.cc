@@ -105,6 +105,11 @@ Co<void> RotIndex(World& world, Session& session, const RottenValue& rotten) {
   member.disk().FlipBits(path, member.disk().Contents(path).size() - 1, 1);
   while (member.running() && (member.disk().Exists(path) || member.node().fenced())) {
     member.node().engine().Flush();  // removes the file if the collector has replaced it
+    // A reader may have held the file. The simulated collector has no retry timer, and runs only
+    // after a flush that writes something.
+    if (FilesWith(member, rotten.value).size() > 1) {
+      co_await session.Put("rot/flush", session.UniqueValue());
+    }
     co_await session.Sleep(kRotPause);
   }
 }
