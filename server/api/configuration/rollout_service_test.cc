@@ -107,12 +107,13 @@ class RolloutServiceTest : public ::testing::Test {
     for (const auto& finding : check.findings()) text += finding.text();
     return text;
   }
-  void ExpectStopped(const std::string& reason) {
+  void ExpectStopped(const std::string& reason, bool guarded = false) {
     api_.Run(Seconds(30));
     EXPECT_EQ(Get("config/app"), "1");
     EXPECT_EQ(Status().controller(), "");
     EXPECT_THAT(Status().stopped(), ::testing::HasSubstr(reason));
-    EXPECT_EQ(Get(kRecord), std::nullopt);
+    EXPECT_EQ(Status().stopped().ends_with("failures still abandon it"), guarded);
+    EXPECT_EQ(Get(kRecord).has_value(), guarded);
   }
   void ExpectCompleted() {
     api_.Run(Seconds(30));
@@ -232,12 +233,21 @@ TEST_F(RolloutServiceTest, ItStopsAfterItsWaitAndStaysStopped) {
   EXPECT_EQ(Status().controller(), "cluster") << "a publish sets no limit";
   EXPECT_FALSE(Status().has_seconds_left());
   ASSERT_EQ(Resume("ada", "wait_ms: 1000"), absl::OkStatus());
-  ExpectStopped("no running instance");
+  ExpectStopped("no running instance", /*guarded=*/true);
   ASSERT_EQ(Put("config.seen/app@a/1", R"({"version":2,"state":"applied"})"), absl::OkStatus());
-  ExpectStopped("no running instance");
+  ExpectStopped("no running instance", /*guarded=*/true);
   EXPECT_TRUE(absl::IsFailedPrecondition(Resume("ada", "version: 3")));
   ASSERT_EQ(Resume("ada", "version: 2"), absl::OkStatus());
   ExpectCompleted();
+}
+
+TEST_F(RolloutServiceTest, ARevokedPermissionEndsTheGuardOfAStoppedRollout) {
+  EnableAuth();
+  Begin("ada", /*force=*/false);
+  ASSERT_EQ(Resume("ada", "wait_ms: 1000"), absl::OkStatus());
+  ExpectStopped("no running instance", /*guarded=*/true);
+  Grant("ada", kDocuments, "READ");
+  ExpectStopped("the user ada has no permission");
 }
 
 TEST_F(RolloutServiceTest, AStageInANamespaceAdvancesOnlyOnceItIsHandedOver) {
