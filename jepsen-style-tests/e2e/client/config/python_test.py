@@ -10,7 +10,7 @@ from cluster import HANG_LIMIT_S, wait_until
 from e2e import REPOSITORY
 from e2e.client.config import pages
 from e2e.client.config.render_test import ReaderTest
-from e2e.client.lead.harness import children_of, exists
+from e2e.support.children import children_of
 from e2e.support.ctl import Started
 from e2e.support.settings import BIN, CTL
 
@@ -79,7 +79,7 @@ class Quick(ServiceTest):
         service.expect("forked")
         [helper] = [pid for pid in children_of(service.pid) if pathlib.Path(f"/proc/{pid}/comm").read_text() == "conclavectl\n"]
         service.kill()
-        wait_until(lambda: not exists(helper), HANG_LIMIT_S, "the child to exit")
+        wait_until(lambda: not os.path.exists(f"/proc/{helper}/exe"), HANG_LIMIT_S, "the child to exit")
         self.publish(2)
         wait_until(lambda: "worker has 2" in service.output(), HANG_LIMIT_S, "the worker to get the value")
 

@@ -9,7 +9,8 @@ import sys
 
 from cluster import HANG_LIMIT_S, Binary, Cluster
 from cluster.production import ProductionCluster
-from e2e.client.lead.harness import FAR_MS, HERE, ElectionTest, Program, boot_ms, children_of, compiled_driver, eventually, exists
+from e2e.client.lead.harness import FAR_MS, HERE, ElectionTest, Program, boot_ms, compiled_driver, eventually, exists
+from e2e.support.children import children_of
 from e2e.support.ctl import pause
 from e2e.support.settings import SERVER
 

@@ -10,7 +10,8 @@ import zipfile
 
 from cluster import HANG_LIMIT_S
 from e2e import REPOSITORY
-from e2e.client.lead.harness import ElectionTest, Program, children_of, eventually, exists
+from e2e.client.lead.harness import ElectionTest, Program, eventually, exists
+from e2e.support.children import children_of
 from e2e.support.ctl import LONG_TTL_S
 from e2e.support.settings import CTL
 from e2e.support.shell import code_blocks

@@ -18,6 +18,7 @@ import unittest
 
 from cluster import HANG_LIMIT_S, Binary, Cluster, wait_until
 from e2e import REPOSITORY
+from e2e.support.children import children_of
 from e2e.support.ctl import run_ctl, tool_environment
 from e2e.support.http_json import exchange
 from e2e.support.settings import CTL, SERVER
@@ -47,15 +48,6 @@ def eventually(condition):
 def exists(pid):
     """Returns true for a zombie too."""
     return os.path.exists(f"/proc/{pid}")
-
-
-def children_of(pid):
-    found = []
-    for other in filter(str.isdigit, os.listdir("/proc")):
-        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
-            if int(pathlib.Path(f"/proc/{other}/stat").read_bytes().rpartition(b")")[2].split()[1]) == pid:
-                found.append(int(other))
-    return found
 
 
 def kill_with_children(process):

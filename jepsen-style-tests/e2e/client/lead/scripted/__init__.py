@@ -25,7 +25,8 @@ import unittest
 
 from cluster import HANG_LIMIT_S
 from e2e import REPOSITORY
-from e2e.client.lead.harness import ElectionTest, Program, children_of, eventually
+from e2e.client.lead.harness import ElectionTest, Program, eventually
+from e2e.support.children import children_of
 from e2e.support.ctl import LONG_TTL_S, Started
 from e2e.support.process_tree import CONTAINER, freeze, kill_together, tree_of
 from e2e.support.settings import BIN, CTL
