@@ -56,14 +56,14 @@ def configurations(member: Member) -> None:
         def put(key: str, **value: object) -> int:
             return int(connection.call("KV.Put", key=key.encode(), value=json.dumps(value).encode()).header.revision)
 
-        for name, stopped in (("baking", ""), ("paused", ""), ("guarded", "no evidence"), ("restored", "a restore")):
+        for name, stopped in (("baking", ""), ("paused", ""), ("resumed", "no evidence"), ("restored", "a restore")):
             put(f"config.stage/{name}", base=put(f"config/{name}"), documents={}, version=2, percent=10, below=1000, steps=[10], bake_s=300,
                 fail_percent=5, only={}, stopped=stopped)
-        for name in ("baking", "guarded"):
+        for name in ("baking", "resumed"):
             put(f"config.conductor/{name}/1", percent=10, bake_ends_ms=2**60)
         for process, state in (("app@a/1", "failing"), ("app@a/2", "failing"), ("app@b/3", "rejected"), ("app@c/4", "applied"), ("web@a/1", "failing")):
             put(f"config.seen/{process}", version=1, state=state, reason="failing")
-    expected = {'rollouts{state="running"} 1', 'rollouts{state="stalled"} 1', 'rollouts{state="stopped"} 2',
+    expected = {'rollouts{state="running"} 2', 'rollouts{state="stalled"} 1', 'rollouts{state="stopped"} 1',
                 'failed_instances{state="failing"} 2', 'failed_instances{state="rejected"} 1', "scan_complete 1"}
     wait_until(lambda: set(re.findall(r"^conclave_config_(.*)", exchange(member.http_connection(), "/metrics")[1], re.MULTILINE)) == expected,
                HANG_LIMIT_S, "the counts of rollouts and instances")
