@@ -1,5 +1,5 @@
 // Values that several parts of the page show, and hooks for what comes with time.
-import { useEffect, useRef, useState } from "preact/hooks";
+import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 
 export class Store<T> {
   private readonly listeners = new Set<() => void>();
@@ -25,7 +25,8 @@ export class Store<T> {
 export function useStore<T>(store: Store<T>): T {
   const [, render] = useState({});
   const shown = store.value;
-  useEffect(() => {
+  // Subscribes before the first paint, so that the first input of an editor is not overwritten.
+  useLayoutEffect(() => {
     if (store.value !== shown) render({}); // it has changed before this is told of changes
     return store.subscribe(() => render({}));
   }, [store]);
