@@ -5,7 +5,7 @@ set(sources
   APART hash64_avx2.cc)
 if(NOT PROJECT_IS_TOP_LEVEL)
   # The libraries use none of these, and the hash would make the parent project install xxHash.
-  list(FILTER sources EXCLUDE REGEX "^(hash64|memory_file|probe|seeded_bug)")
+  list(FILTER sources EXCLUDE REGEX "^(hash64|probe|seeded_bug)")
 endif()
 conclave_library(conclave_base
   SOURCES ${sources}

@@ -67,6 +67,17 @@ auto Uninterrupted(Call call) {
   return result;
 }
 
+int OpenDescriptor(const PosixFileSystemOptions& options, const std::string& path, int flags) {
+  for (;;) {
+    const int fd = Uninterrupted([&] { return ::open(path.c_str(), flags, 0600); });
+    const int error = errno;
+    const bool shortage = fd < 0 && (error == EMFILE || error == ENFILE);
+    if (shortage && options.wait_for_descriptor && options.wait_for_descriptor()) continue;
+    errno = error;
+    return fd;
+  }
+}
+
 }  // namespace
 
 // An open file or directory that closes itself. Shared, so that a sync under way outlives the File
@@ -227,7 +238,7 @@ absl::StatusOr<std::unique_ptr<File>> PosixFileSystem::Open(const std::string& p
   const bool may_create = mode == OpenMode::kMustNotExist || mode == OpenMode::kCreateOrKeep;
   if (may_create) flags |= O_CREAT;
   if (mode == OpenMode::kMustNotExist) flags |= O_EXCL;
-  const int fd = Uninterrupted([&] { return ::open(path.c_str(), flags, 0600); });
+  const int fd = OpenDescriptor(options_, path, flags);
   if (fd < 0) return ReadErrnoStatus(errno, "open", path);
   return std::make_unique<PosixFile>(this, fd, path);
 }
@@ -265,8 +276,7 @@ absl::Status PosixFileSystem::CreateDirectory(const std::string& directory) {
 
 absl::Status PosixFileSystem::SyncDirectory(const std::string& directory) {
   if (!options_.sync) return absl::OkStatus();
-  const int fd =
-      Uninterrupted([&] { return ::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC); });
+  const int fd = OpenDescriptor(options_, directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
   if (fd < 0) return ErrnoStatus(errno, "open", directory);
   const PosixDescriptor descriptor(fd, directory, options_.sync);
   if (::fsync(fd) != 0) return ErrnoStatus(errno, "fsync", directory);

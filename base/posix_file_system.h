@@ -4,6 +4,7 @@
 // calls may come from any thread; a File stays with one lane at a time.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <mutex>
 #include <string>
@@ -19,6 +20,9 @@ struct PosixFileSystemOptions {
   // False: nothing is made durable by anybody but the kernel in its own time. A crash of the
   // process loses nothing, one of the machine may lose or tear anything.
   bool sync = true;
+  // If set, Open and SyncDirectory call it when no file descriptor is free, and retry if it returns
+  // true. Any thread.
+  std::function<bool()> wait_for_descriptor = nullptr;
 };
 
 class PosixFileSystem : public FileSystem {

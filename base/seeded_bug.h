@@ -284,7 +284,15 @@
   BUG(kSuccessorIgnored, 249)           \
   BUG(kHistoriesNotCompared, 250)       \
   BUG(kOtherHistoryDeleted, 251)        \
-  BUG(kShortLogAccepted, 252)
+  BUG(kShortLogAccepted, 252)           \
+  /* The Raft library. */               \
+  BUG(kTransferStopsSnapshots, 253)     \
+  BUG(kSupersededEntriesKept, 254)      \
+  BUG(kCorruptSnapshotResent, 255)      \
+  BUG(kVoterBeforeRestore, 256)         \
+  BUG(kFounderDoesNotListen, 257)       \
+  BUG(kEarlierDataIgnored, 258)         \
+  BUG(kAppliedIndexForgotten, 259)
 
 namespace conclave {
 

@@ -42,7 +42,7 @@ install(FILES "${packaging}/THIRD-PARTY-NOTICES" TYPE DOC COMPONENT notices)
 
 # ---- the libraries ----
 
-add_dependencies(installable conclave_static conclave_shared conclave_raft_static conclave_testing_library)
+add_dependencies(installable conclave_static conclave_shared conclave_testing_library)
 set(config_dir "${CMAKE_INSTALL_LIBDIR}/cmake/conclave")
 install(DIRECTORY "${PROJECT_SOURCE_DIR}/client/include/conclave" TYPE INCLUDE COMPONENT development
   FILES_MATCHING PATTERN "*.h" PATTERN abseil_check.h EXCLUDE)
@@ -57,10 +57,6 @@ foreach(form IN ITEMS static shared)
     INCLUDES DESTINATION "${CMAKE_INSTALL_INCLUDEDIR}")
   install(EXPORT conclave-${form} NAMESPACE conclave:: DESTINATION "${config_dir}" COMPONENT development)
 endforeach()
-install(FILES "${PROJECT_SOURCE_DIR}/raft/include/conclave/raft.h" DESTINATION "${CMAKE_INSTALL_INCLUDEDIR}/conclave" COMPONENT development)
-install(TARGETS conclave_raft_static EXPORT conclave-raft ARCHIVE COMPONENT development INCLUDES DESTINATION "${CMAKE_INSTALL_INCLUDEDIR}")
-install(EXPORT conclave-raft NAMESPACE conclave:: DESTINATION "${config_dir}" COMPONENT development)
-install(DIRECTORY "${PROJECT_SOURCE_DIR}/raft/example/" DESTINATION "${CMAKE_INSTALL_DATADIR}/conclave/examples/counter" COMPONENT development)
 configure_package_config_file("${packaging}/conclave-config.cmake.in" "${PROJECT_BINARY_DIR}/packaging/conclave-config.cmake"
   INSTALL_DESTINATION "${config_dir}" NO_SET_AND_CHECK_MACRO)
 # Every release serves the programs of earlier ones, which ask for 0.1.
@@ -101,11 +97,7 @@ set(testing_libraries ${CONCLAVE_TESTING_LINKS})
 list(FILTER testing_libraries EXCLUDE REGEX "^absl::")
 list(TRANSFORM testing_libraries PREPEND "-l")
 list(JOIN testing_libraries " " CONCLAVE_TESTING_LIBRARIES)
-set(raft_requires ${raft_links})
-list(FILTER raft_requires INCLUDE REGEX "^absl::")
-list(TRANSFORM raft_requires REPLACE "^absl::" "absl_")
-list(JOIN raft_requires ", " CONCLAVE_RAFT_REQUIRES)
-foreach(name IN ITEMS conclave conclave-raft conclave-testing)
+foreach(name IN ITEMS conclave conclave-testing)
   configure_file("${packaging}/${name}.pc.in" "${PROJECT_BINARY_DIR}/packaging/${name}.pc" @ONLY)
   install(FILES "${PROJECT_BINARY_DIR}/packaging/${name}.pc" DESTINATION "${pkgconfig_dir}" COMPONENT development)
 endforeach()

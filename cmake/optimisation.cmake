@@ -20,7 +20,7 @@ block()
     raft_wal reply_budget rpc stages)
   set(request_path ${replication} http2 lanes metrics net peer protos)
   # Test code that runs for longer than it compiles.
-  set(testing checker explore faults kv_store_oracle raft_core_checker raft_core_testing sim_world)
+  set(testing checker explore faults kv_store_oracle raft_core_checker raft_core_testing sim_base sim_world)
 
   set(folders ${source_folders})
   while(folders)
@@ -38,5 +38,8 @@ block()
 
   conclave_link_first(conclave ${request_path})
   list(TRANSFORM replication APPEND _sim)
-  conclave_link_first(conclave-sim ${replication} checker_sim protos sim_world_sim)
+  conclave_link_first(conclave-sim ${replication} checker_sim protos sim_base_sim sim_world_sim)
+  if(TARGET sim_raft_library_test)
+    conclave_link_first(sim_raft_library_test base_sim raft_core_sim raft_replica_sim raft_wal_sim sim_base_sim)
+  endif()
 endblock()

@@ -1,4 +1,4 @@
-# Conclave within another program's build, by add_subdirectory or FetchContent: conclave::raft, conclave::core, conclave::client and
+# Conclave within another program's build, by add_subdirectory or FetchContent: conclave::raft and its parts, conclave::core, conclave::client and
 # the older conclave_client, each built only when something links it. All that is set here stays here: the program keeps its warnings, its
 # language level and its output folders, and the libraries that it has brought itself are used.
 
@@ -31,6 +31,17 @@ include(tests)
 include(precompiled)
 add_subdirectory(base EXCLUDE_FROM_ALL)
 add_subdirectory(raft EXCLUDE_FROM_ALL)
+add_subdirectory(jepsen-style-tests/simulator/world EXCLUDE_FROM_ALL)
+add_subdirectory(jepsen-style-tests/simulator/library EXCLUDE_FROM_ALL)
+if(NOT TARGET OpenSSL::SSL)
+  find_package(OpenSSL 3 QUIET)
+endif()
+if(TARGET OpenSSL::SSL)
+  add_subdirectory(server/tls EXCLUDE_FROM_ALL)  # conclave::raft_tls
+  if(NOT TARGET gRPC::grpc++)
+    add_subdirectory(client/credentials EXCLUDE_FROM_ALL)  # otherwise the client adds it
+  endif()
+endif()
 if(NOT TARGET gRPC::grpc++)
   message(STATUS "conclave::raft is available. conclave::core and conclave::client also need gRPC (libgrpc++-dev), which CMake did not find")
   return()

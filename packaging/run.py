@@ -188,10 +188,27 @@ def way_raft(build: str, folder: str) -> None:
         Installation(f"{folder}/usr").build_with_pkg_config(f"{folder}/pkg-config", "conclave-raft", f"{example}/counter.cc"),
     ]
     (port,) = reserve_ports(1)
+    run(programs[0], "create", "1", f"{folder}/data", f"127.0.0.1:{port.number}", timeout_s=RUN_MAX_S)
     for number, program in enumerate(programs, 1):
         assert not re.search("grpc|protobuf|leveldb|ssl", run("ldd", program)), run("ldd", program)
         said = run("sh", "-c", 'echo add 5 | "$@"', "sh", program, "1", f"{folder}/data", f"127.0.0.1:{port.number}", timeout_s=RUN_MAX_S)
         assert said == f"{5 * number}\n", f"{program}: {said!r}"
+    check_raft_parts(folder, example)
+
+
+def check_raft_parts(folder: str, example: str) -> None:
+    """Builds and runs the example's test in the three ways of way_raft, with a call of the TLS part added."""
+    with open(f"{example}/table_test.cc", "a", encoding="utf-8") as source:
+        source.write("#include <conclave/raft_tls.h>\nTEST(Tls, Links) { EXPECT_TRUE(conclave::raft::MutualTls({})); }\n")
+    lists = pathlib.Path(example, "CMakeLists.txt")
+    lists.write_text(re.sub(r"(\S*)raft_testing", r"\g<0> \1raft_tls", lists.read_text(encoding="utf-8")), encoding="utf-8")
+    tests = [configure_and_build(example, f"{folder}/{way}", "-DCMAKE_DISABLE_FIND_PACKAGE_OpenSSL=OFF", target="table_test")
+             for way in ("installed", "source")]
+    packages = "conclave-raft-testing,conclave-raft-tls,gtest_main"
+    tests.append(Installation(f"{folder}/usr").build_with_pkg_config(f"{folder}/pkg-config", packages, f"{example}/table_test.cc"))
+    for test in tests:
+        assert not re.search("grpc|protobuf|leveldb", run("ldd", test)), run("ldd", test)
+        assert "[  PASSED  ] 2 tests" in run(test)
 
 
 def check_postinst(folder: str, package: str, script: str, unit: str) -> None:

@@ -77,6 +77,8 @@ struct RecoveredState {
   // The log on disk does not fit the state machine's `snapshot_index` and is to be started anew
   // there (a crash came between the installation of a snapshot and the log's reset).
   bool reset_log = false;
+  // An entry that is known to be committed, or 0. The log is applied up to it without a leader.
+  LogIndex commit = {};
 };
 
 // ---- Events: everything that can happen to the core. ----

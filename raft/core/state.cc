@@ -39,6 +39,7 @@ CoreState::CoreState(const CoreConfig& core_config, RecoveredState recovered, ui
                                                              : LogIndex(0)),
       lost_in_term(recovered.hard_state.term) {
   CHECK(config.id != kNoNode);
+  commit = std::max(commit, recovered.commit);
   CHECK(commit <= log.last_index());
   for (LogIndex i = log.first_index(); i <= log.last_index(); ++i) {
     configurations.OnAppend(log.At(i));

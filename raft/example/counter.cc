@@ -1,5 +1,6 @@
-// A replicated counter. Start one process for each member, with the same addresses:
+// A replicated counter. Create each member once, and then start it, always with the same addresses:
 //
+//   counter create 1 data1 localhost:7001 localhost:7002 localhost:7003
 //   counter 1 data1 localhost:7001 localhost:7002 localhost:7003
 //
 // Then type `add 5`, `get` or `status` into any of them. Behind a proxy, set COUNTER_LISTEN to the
@@ -66,8 +67,13 @@ absl::StatusOr<std::string> Run(conclave::raft::Node& node, const Counter& count
 }  // namespace
 
 int main(int argc, char** argv) {
+  const bool create = argc > 1 && std::string_view(argv[1]) == "create";
+  if (create) {
+    --argc;
+    ++argv;
+  }
   if (argc < 4) {
-    std::cerr << "usage: counter ID DIRECTORY HOST:PORT...\n";
+    std::cerr << "usage: counter [create] ID DIRECTORY HOST:PORT...\n";
     return 2;
   }
   conclave::raft::Options options;
@@ -80,6 +86,13 @@ int main(int argc, char** argv) {
   options.log = [](std::string_view line) { std::cerr << std::string(line) + '\n'; };
 
   // [start]
+  options.create_if_missing = false;
+  options.snapshot_log_percent = 100;
+  if (create) {
+    const absl::Status created = conclave::raft::Node::Create(options);
+    std::cerr << created << '\n';
+    return created.ok() ? 0 : 1;
+  }
   Counter counter;
   const auto node = conclave::raft::Node::Start(options, &counter);
   if (!node.ok()) {

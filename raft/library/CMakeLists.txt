@@ -5,21 +5,25 @@ target_link_libraries(conclave_raft_headers INTERFACE absl::status absl::statuso
 
 conclave_library(conclave_raft_library
   SOURCES
-    envelope.cc first_start.cc logged_members.cc member.cc member_table.cc node.cc snapshot_file.cc snapshot_store.cc storage.cc
-    user_machine.cc
+    admission.cc envelope.cc first_start.cc logged_members.cc member.cc member_table.cc node.cc recovery.cc snapshot_file.cc
+    snapshot_saver.cc snapshot_store.cc storage.cc tcp_network.cc user_machine.cc
   DEPS conclave_peer conclave_raft_headers conclave_raft_replica)
 
-# What a program links that has this project in its own build. cmake/raft_library.cmake makes the installed form.
-add_library(conclave_user_raft INTERFACE)
-add_library(conclave::raft ALIAS conclave_user_raft)
-target_link_libraries(conclave_user_raft INTERFACE conclave_raft_headers $<LINK_ONLY:conclave_raft_library>)
-target_compile_features(conclave_user_raft INTERFACE cxx_std_20)
+# Defines conclave::<name> for a program that has this project in its own build. cmake/raft_library.cmake makes the installed form.
+function(conclave_raft_user_target name library)
+  add_library(conclave_user_${name} INTERFACE)
+  add_library(conclave::${name} ALIAS conclave_user_${name})
+  target_link_libraries(conclave_user_${name} INTERFACE conclave_raft_headers $<LINK_ONLY:${library}>)
+  target_compile_features(conclave_user_${name} INTERFACE cxx_std_20)
+endfunction()
+conclave_raft_user_target(raft conclave_raft_library)
 if(NOT PROJECT_IS_TOP_LEVEL)
   set_target_properties(conclave_raft_headers PROPERTIES SYSTEM ON)  # the program's warnings are not for them
   return()
 endif()
 
-conclave_test(raft_library_test SOURCES node_test.cc snapshot_store_test.cc user_machine_test.cc DEPS conclave_raft_library ASAN)
+conclave_test(raft_library_test SOURCES admission_test.cc node_test.cc snapshot_store_test.cc user_machine_test.cc
+  DEPS conclave_raft_library ASAN)
 
 add_executable(counter ../example/counter.cc)
 target_link_libraries(counter PRIVATE conclave::raft)

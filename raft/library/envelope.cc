@@ -24,7 +24,7 @@ absl::StatusOr<Envelope> DecodeEnvelope(std::string_view bytes) {
                           .subject = NodeId(reader.Varint()),
                           .body = reader.Take(reader.remaining())};
   if (!reader.finished() || envelope.kind < Envelope::Kind::kUser ||
-      envelope.kind > Envelope::Kind::kRemove) {
+      envelope.kind > Envelope::Kind::kRecover) {
     return absl::DataLossError("malformed command");
   }
   return envelope;

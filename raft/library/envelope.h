@@ -20,6 +20,11 @@ struct Envelope {
     kAdd = 3,      // the subject is a new member, and the body its address
     kPromote = 4,
     kRemove = 5,
+    kAddLearner = 6,  // like kAdd, for a member that is not promoted
+    kAllowVote = 7,   // the subject is a learner that may now be promoted
+    // The subject becomes the only member, at the address in the body. The request ID counts the
+    // cluster's recoveries.
+    kRecover = 8,
   };
 
   Kind kind = Kind::kUser;

@@ -1,21 +1,72 @@
 #include "raft/library/first_start.h"
 
 #include <fmt/format.h>
-
 #include <algorithm>
-#include <map>
-#include <memory>
-#include <string>
-#include <vector>
-
+#include <set>
+#include <utility>
+#include "absl/functional/function_ref.h"
+#include "base/seeded_bug.h"
 #include "base/text.h"
-#include "raft/transport/tcp/guest_call.h"
 
 namespace conclave::raft::library {
 
 namespace {
 
-using Replies = std::map<std::string, absl::StatusOr<MemberTable>>;  // by address
+constexpr int kRedialPeriods = 4;  // for which a founder listens
+constexpr size_t kCallersMax = 64;
+
+// Collects the tables of other members.
+class Survey {
+ public:
+  Survey(const Host& host, const Addresses& members) : host_(host) {
+    host_.run_main();  // updates Now
+    listen_until_ = host_.main->Now();
+    for (const auto& [id, address] : members) {
+      if (id.value() != host_.options->id) Ask(address);
+    }
+  }
+  ~Survey() { host_.network->Close(); }
+
+  // Also asks the members that dial this one. They may have joined after its options were written.
+  absl::Status Listen() {
+    server::PeerNetworkOptions network;
+    network.id = NodeId(host_.options->id);
+    network.foreign_member = [this, self = network.id](const server::Hello& hello) {
+      if (hello.to != self || asked_.size() >= kCallersMax) return;
+      for (const std::string& url : server::UrlsOf(hello)) Ask(url.substr(url.rfind('/') + 1));
+    };
+    listen_until_ += kRedialPeriods * network.redial_max;
+    return host_.network->Listen(std::move(network));
+  }
+
+  // Waits for every member, because only one of them may know that this member has started before.
+  Replies Finish(absl::FunctionRef<bool(const Replies&)> sufficient) {
+    const Instant deadline = listen_until_ + host_.options->request_timeout;
+    const auto done = [&] {
+      return host_.main->Now() >= listen_until_ && replies_.size() == asked_.size() &&
+             sufficient(replies_);
+    };
+    while (!done() && host_.main->Now() < deadline) host_.run_main();
+    return replies_;
+  }
+
+ private:
+  void Ask(const std::string& address) {
+    if (!asked_.insert(address).second) return;
+    host_.network->Ask(address, [this, address](const absl::StatusOr<std::string>& bytes) {
+      if (!bytes.ok()) {
+        replies_.try_emplace(address, bytes.status());
+      } else {
+        replies_[address] = MemberTable::Decode(*bytes);
+      }
+    });
+  }
+
+  const Host& host_;
+  Instant listen_until_;
+  std::set<std::string> asked_;
+  Replies replies_;
+};
 
 bool Expects(const absl::StatusOr<MemberTable>& table, const Options& options) {
   if (!table.ok()) return false;
@@ -23,50 +74,8 @@ bool Expects(const absl::StatusOr<MemberTable>& table, const Options& options) {
   return self != table->members.end() && self->second == options.members.at(options.id);
 }
 
-// Waits for every member, because only one of them may know that this member has started before.
-Replies AskMembers(const Options& options, server::EventLoop* loop, Executor* names) {
-  Replies replies;
-  std::vector<std::unique_ptr<server::GuestCall>> calls;
-  for (const auto& member : options.members) {
-    if (member.first == options.id) continue;
-    calls.push_back(std::make_unique<server::GuestCall>(
-        loop, names,
-        server::GuestOptions{.id = kNoNode,
-                             .urls = {UrlOf(member.second)},
-                             .seed = member.first,
-                             .ask_again = Milliseconds(100)},
-        [&replies, address = member.second](const absl::StatusOr<std::string>& bytes) {
-          if (!bytes.ok()) {
-            replies.try_emplace(address, bytes.status());
-          } else {
-            replies[address] = MemberTable::Decode(*bytes);
-          }
-        }));
-  }
-  // A member that is asked right after AddMember may not have applied it yet.
-  const auto may_proceed = [&] {
-    const auto expects = [&](const auto& reply) { return Expects(reply.second, options); };
-    return replies.size() == calls.size() &&
-           (!options.join || std::ranges::any_of(replies, expects));
-  };
-  loop->RunTurn(Duration::zero());  // updates Now
-  const Instant deadline = loop->Now() + options.request_timeout;
-  while (!may_proceed() && loop->Now() < deadline) loop->RunTurn(Milliseconds(20));
-  return replies;
-}
-
-}  // namespace
-
-Addresses AddressesOf(const Options& options) {
-  Addresses addresses;
-  for (const auto& [id, address] : options.members) addresses[NodeId(id)] = address;
-  return addresses;
-}
-
-absl::StatusOr<Addresses> FindFounders(const Options& options, server::EventLoop* loop,
-                                       Executor* names) {
+absl::StatusOr<Addresses> FoundersFrom(const Replies& replies, const Options& options) {
   const NodeId self(options.id);
-  const Replies replies = AskMembers(options, loop, names);
   for (const auto& [address, table] : replies) {
     if (!table.ok() || !(table->started.contains(self) || table->removed.contains(self))) continue;
     return absl::FailedPreconditionError(fmt::format(
@@ -90,6 +99,44 @@ absl::StatusOr<Addresses> FindFounders(const Options& options, server::EventLoop
   }
   if (!options.join) return AddressesOf(options);
   return absl::UnavailableError(fmt::format("cannot join: no member has answered{}", failures));
+}
+
+absl::Status NotCreated(const Options& options) {
+  return absl::FailedPreconditionError(fmt::format(
+      "cannot start member {}: {} has no data; for a new cluster call Node::Create first; if the "
+      "data is lost, remove this member, add one with a new ID, and start that with Options::join",
+      options.id, options.directory));
+}
+
+}  // namespace
+
+Addresses AddressesOf(const Options& options, const MemberTable& table) {
+  Addresses addresses = table.members;
+  for (const auto& [id, address] : options.members) addresses[NodeId(id)] = address;
+  for (const NodeId id : table.removed) addresses.erase(id);
+  return addresses;
+}
+
+Replies AskMembers(const Host& host, const Addresses& members) {
+  return Survey(host, members).Finish([](const Replies&) { return true; });
+}
+
+absl::StatusOr<Addresses> FindFounders(const Host& host, bool may_found) {
+  const Options& options = *host.options;
+  if (!may_found && !options.join) return NotCreated(options);
+  Survey survey(host, AddressesOf(options));
+  if (!options.join && !SEEDED_BUG(kFounderDoesNotListen)) {
+    if (absl::Status status = survey.Listen(); !status.ok()) return status;
+  }
+  // A member that is asked right after AddMember may not have received it yet.
+  const auto expects = [&](const auto& reply) { return Expects(reply.second, options); };
+  const Replies replies = survey.Finish(
+      [&](const Replies& so_far) { return !options.join || std::ranges::any_of(so_far, expects); });
+  absl::StatusOr<Addresses> founders = FoundersFrom(replies, options);
+  // A founder may have voted before any member recorded its start.
+  if (founders.ok() && founders->contains(NodeId(options.id)) && !may_found)
+    return NotCreated(options);
+  return founders;
 }
 
 }  // namespace conclave::raft::library

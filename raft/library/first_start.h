@@ -1,21 +1,26 @@
 // Decides what a member with an empty directory is: a founder of a new cluster, an added member, or
-// one that has lost its data and must not vote again. Runs before the member's threads start.
+// one that has lost its data and must not vote again. Blocks, and runs the main event loop.
 #pragma once
 
+#include <map>
+#include <string>
 #include "absl/status/statusor.h"
-#include "base/net/event_loop.h"
-#include "conclave/raft.h"
+#include "raft/library/host.h"
 #include "raft/library/member_table.h"
 
 namespace conclave::raft::library {
 
-// Returns Options::members.
-Addresses AddressesOf(const Options& options);
+using Replies = std::map<std::string, absl::StatusOr<MemberTable>>;  // by address
 
-// Asks the other members for their tables, and returns the founders of this member's cluster. Runs
-// `loop` until they have answered or failed. Returns FailedPrecondition if the cluster does not
-// expect this member, and Unavailable if no member answers a join. `names` resolves host names.
-absl::StatusOr<Addresses> FindFounders(const Options& options, server::EventLoop* loop,
-                                       Executor* names);
+// Returns Options::members, and the other members of `table`.
+Addresses AddressesOf(const Options& options, const MemberTable& table = {});
+
+// Asks the other `members` for their tables, until all have answered or failed.
+Replies AskMembers(const Host& host, const Addresses& members);
+
+// Returns the founders of this member's cluster, which include it only if `may_found`. Returns
+// FailedPrecondition if the cluster does not expect this member, and Unavailable if it cannot
+// listen, or no member answers a join.
+absl::StatusOr<Addresses> FindFounders(const Host& host, bool may_found);
 
 }  // namespace conclave::raft::library

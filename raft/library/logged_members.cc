@@ -15,7 +15,7 @@ bool LoggedMembers::Add(const std::vector<Entry>& entries) {
   for (const Entry& entry : entries) {
     const absl::StatusOr<Envelope> command = EnvelopeOf(entry);
     if (!command.ok()) continue;
-    if (command->kind == Envelope::Kind::kAdd || command->kind == Envelope::Kind::kStarted) {
+    if (command->kind != Envelope::Kind::kUser && command->kind != Envelope::Kind::kRemove) {
       changes_.push_back(entry);
     }
   }

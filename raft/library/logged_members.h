@@ -1,6 +1,5 @@
-// The changes to the member table that are in this member's log, but not applied yet. After a
-// restart nothing is applied until there is a leader, and an election may need a member that only
-// these entries name. Main event loop.
+// The changes to the member table that are in this member's log, but not applied yet. An election
+// may need a member that only these entries name. Main event loop.
 #pragma once
 
 #include <deque>
@@ -21,8 +20,7 @@ class LoggedMembers {
   // Forgets the entries up to `index`.
   void OnApplied(LogIndex index);
 
-  // Returns `applied` with the logged additions and starts. A removal counts only once it is
-  // applied.
+  // Returns `applied` with the logged changes. RemoveMember counts only once it is applied.
   MemberTable Extend(MemberTable applied) const;
 
  private:

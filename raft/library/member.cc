@@ -3,11 +3,14 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <functional>
 #include <utility>
 #include <vector>
 
 #include "base/coding.h"
+#include "base/seeded_bug.h"
 #include "base/text.h"
+#include "raft/library/admission.h"
 #include "raft/library/first_start.h"
 
 namespace conclave::raft::library {
@@ -16,68 +19,74 @@ namespace {
 
 constexpr Duration kTickInterval = Milliseconds(50);
 
-absl::Status Removed() {
-  return absl::FailedPreconditionError("this member was removed from the cluster");
-}
-
-server::ReplicaOptions ReplicaOptionsOf(const Options& options, uint64_t seed) {
-  server::ReplicaOptions replica{.seed = seed, .request_timeout = options.request_timeout};
+server::ReplicaOptions ReplicaOptionsOf(const Host& host) {
+  const Options& options = *host.options;
+  server::ReplicaOptions replica = host.replica;
+  replica.request_timeout = options.request_timeout;
   replica.core.id = NodeId(options.id);
   replica.core.election_timeout = options.election_timeout;
   replica.core.heartbeat_interval = replica.core.election_timeout / 10;
   replica.core.tail_entries_max = std::min(replica.core.tail_entries_max, options.snapshot_every);
-  replica.log_keeper = {.entries_max = options.snapshot_every,
-                        .bytes_max = options.snapshot_every_bytes};
+  replica.log_keeper = {.entries_max = UINT64_MAX, .bytes_max = SIZE_MAX};  // see SnapshotSaver
   replica.log_watchdog.stall_max = {};  // a slow disk must not end the user's process
   return replica;
 }
 
 }  // namespace
 
-Member::Member(const Options* options, const Threads& threads, UserMachine* machine)
-    : options_(options), id_(options->id), threads_(threads), machine_(machine) {
-  machine_->SetObserver(this);
-}
+Member::Member(const Host& host, Storage* storage, StateMachine* user)
+    : host_(host),
+      options_(*host.options),
+      id_(options_.id),
+      storage_(storage),
+      machine_(host, user, storage, this),
+      saver_(host, &machine_, storage->snapshots.get(), std::bind_front(&Member::OnSaved, this)) {}
 
-Member::~Member() { threads_.main->CancelTimer(tick_timer_); }
-
-absl::Status Member::Start(server::EventLoop* loop, Storage& storage, uint64_t seed) {
-  const std::string& address = options_->members.at(options_->id);
+absl::Status Member::Start() {
   server::PeerNetworkOptions network;
-  network.cluster_id = machine_->table().ClusterId();
+  network.cluster_id = machine_.table().ClusterId();
   network.id = id_;
-  network.listen_urls = {UrlOf(options_->listen.empty() ? address : options_->listen)};
-  network.seed = seed;
-  network.election_timeout = options_->election_timeout;
-  network.log = [this](std::string_view line) { Log(line); };
-  network.is_removed = [this](NodeId id) { return machine_->table().removed.contains(id); };
-  network.removed = [this] { OnRemoved(); };
-  PutFixed64(data_id_, storage.data_id);
-  network.instance = storage.data_id;
-  network.check_caller = [this](const server::Hello& hello, auto done) {
-    done(ReasonToReject(hello));
+  network.instance = storage_->data_id;
+  network.seed = host_.replica.seed;
+  network.election_timeout = options_.election_timeout;
+  network.log = [this](std::string_view line) { host_.Log(line); };
+  network.is_removed = [this](NodeId id) {
+    return !superseded_ && LoggedTable().removed.contains(id);
   };
-  auto started = server::PeerNetwork::Start(loop, threads_.names, std::move(network));
-  if (!started.ok()) return started.status();
-  network_ = *std::move(started);
-  network_->SetHandler(server::PeerMethod::kMembers,
-                       [this](std::string_view, server::PeerCalls::Answer answer) {
-                         answer(logged_.Extend(machine_->table()).Encode());
-                       });
-  const server::Replica::Parts parts{.main = loop,
-                                     .background = threads_.background,
-                                     .wal = storage.wal.get(),
-                                     .transport = network_.get(),
-                                     .peers = network_.get(),
-                                     .machine = machine_,
+  network.removed = [this] { OnRemoved(); };
+  network.claim_for = [this](NodeId peer) { return ClaimFor(LoggedTable(), peer); };
+  network.foreign_member = [this](const server::Hello& hello) { CheckCaller(hello); };
+  network.check_caller = [this](const server::Hello& hello, auto done) {
+    outdated_.erase(hello.from);
+    if (server::ClaimOf(hello).empty()) outdated_.insert(hello.from);
+    done(CheckCaller(hello));
+  };
+  if (absl::Status status = host_.network->Listen(std::move(network)); !status.ok()) return status;
+  host_.network->calls().SetHandler(server::PeerMethod::kMembers,
+                                    [this](std::string_view, server::PeerCalls::Answer answer) {
+                                      answer(LoggedTable().Encode());
+                                    });
+  const server::Replica::Parts parts{.main = host_.main,
+                                     .background = host_.background,
+                                     .wal = storage_->wal.get(),
+                                     .transport = &host_.network->transport(),
+                                     .peers = &host_.network->calls(),
+                                     .machine = &machine_,
                                      .owner = this};
-  logged_.Add(storage.recovered.entries);
-  replica_ = std::make_unique<server::Replica>(ReplicaOptionsOf(*options_, seed), parts,
-                                               std::move(storage.recovered));
+  logged_.Add(storage_->recovered.entries);
+  replica_ = std::make_unique<server::Replica>(ReplicaOptionsOf(host_), parts,
+                                               std::move(storage_->recovered));
   OnTableChanged();
   replica_->Start();
   Tick();
-  return absl::OkStatus();
+  return Storage::Confirm(host_);
+}
+
+void Member::Stop() {
+  machine_.Cancel();
+  saver_.Cancel();
+  replica_ = nullptr;
+  waiting_.clear();
 }
 
 void Member::Submit(std::string_view command, Reply<Result> reply) {
@@ -86,24 +95,61 @@ void Member::Submit(std::string_view command, Reply<Result> reply) {
 }
 
 void Member::AwaitRead(server::ReadGate::Done reply) {
-  if (removed_) return reply(Removed());
+  if (!serving_.ok()) return reply(serving_);
   replica_->reads().Read(std::move(reply));
 }
 
-void Member::Add(NodeId id, const std::string& address, Reply<Result> reply) {
-  AwaitRead([this, id, address, reply = std::move(reply)](const absl::Status& status) mutable {
+void Member::Read(bool linearizable, Task query, Reply<absl::Status> reply) {
+  auto run = [this, query = std::move(query),
+              reply = std::move(reply)](const absl::Status& status) mutable {
     if (!status.ok()) return reply(status);
-    if (machine_->table().removed.contains(id)) {
+    Task task = [query = std::move(query), reply = std::move(reply)]() mutable {
+      query();
+      reply(absl::OkStatus());
+    };
+    machine_.WhenCurrent(
+        [this, task = std::move(task)]() mutable { host_.apply->Post(std::move(task)); });
+  };
+  if (linearizable) return AwaitRead(std::move(run));
+  run(absl::OkStatus());
+}
+
+void Member::Snapshot(Reply<SnapshotSaver::Result> reply) {
+  machine_.WhenCurrent(
+      [this, reply = std::move(reply)]() mutable { saver_.Save(std::move(reply)); });
+}
+
+void Member::Add(NodeId id, const std::string& address, bool learner, Reply<Result> reply) {
+  AwaitRead([this, id, address, learner,
+             reply = std::move(reply)](const absl::Status& status) mutable {
+    if (!status.ok()) return reply(status);
+    if (machine_.table().removed.contains(id)) {
       return reply(absl::AlreadyExistsError(
           fmt::format("member {} was removed, and its ID cannot be used again", id.value())));
     }
     for (const NodeStatus::Member& member : this->status().members) {
+      if (learner && outdated_.contains(NodeId(member.id))) {
+        return reply(absl::FailedPreconditionError(fmt::format(
+            "cannot add a learner: member {} runs release 0.4.0; upgrade it first", member.id)));
+      }
       if (member.id != id.value() && member.address != address) continue;
       return reply(absl::AlreadyExistsError(
           fmt::format("member {} exists, at {}", member.id, member.address)));
     }
-    Propose({.kind = Envelope::Kind::kAdd, .subject = id, .body = address},
+    Propose({.kind = learner ? Envelope::Kind::kAddLearner : Envelope::Kind::kAdd,
+             .subject = id,
+             .body = address},
             {.changes = {{MemberChangeKind::kAddLearner, id}}}, std::move(reply));
+  });
+}
+
+void Member::AllowVote(NodeId id, Reply<Result> reply) {
+  AwaitRead([this, id, reply = std::move(reply)](const absl::Status& status) mutable {
+    if (!status.ok()) return reply(status);
+    if (!machine_.table().learners.contains(id)) {
+      return reply(absl::NotFoundError(fmt::format("member {} is not a learner", id.value())));
+    }
+    Propose({.kind = Envelope::Kind::kAllowVote, .subject = id}, {}, std::move(reply));
   });
 }
 
@@ -122,11 +168,14 @@ void Member::Remove(NodeId id, Reply<Result> reply) {
   });
 }
 
+bool Member::IsConnected(NodeId id) const {
+  return id == id_ || host_.network->calls().ConnectedSince(id).has_value();
+}
+
 bool Member::HasQuorumWithout(NodeId id) const {
   const std::vector<NodeId>& voters = replica_->core().configuration().voters;
-  const size_t connected = std::ranges::count_if(voters, [&](NodeId voter) {
-    return voter != id && (voter == id_ || network_->ConnectedSince(voter).has_value());
-  });
+  const size_t connected = std::ranges::count_if(
+      voters, [&](NodeId voter) { return voter != id && IsConnected(voter); });
   return connected > (voters.size() - 1) / 2;
 }
 
@@ -135,20 +184,37 @@ NodeStatus Member::status() const {
   NodeStatus status{.leader = leader_.value(),
                     .term = core.term().value(),
                     .commit_index = core.commit().value(),
-                    .applied_index = machine_->applied_index(),
-                    .snapshot_index = machine_->SnapshotPosition().index.value(),
-                    .snapshots_installed = replica_->stats().snapshots_fetched.installed,
+                    .applied_index = machine_.applied_index(),
+                    .snapshot_index = machine_.SnapshotPosition().index.value(),
+                    .snapshots_installed = snapshots_restored_,
                     .removed = removed_,
                     .members = {}};
-  for (const auto& [id, address] : KnownAddresses()) {
-    if (!machine_->table().members.contains(id)) continue;
-    status.members.push_back({id.value(), address, core.configuration().IsVoter(id)});
+  for (const auto& [id, address] : AddressesOf(options_, LoggedTable())) {
+    if (!machine_.table().members.contains(id)) continue;
+    status.members.push_back(
+        {id.value(), address, !superseded_ && core.configuration().IsVoter(id)});
   }
   return status;
 }
 
+std::vector<Node::Progress> Member::progress() const {
+  const CoreStatus own = core().Status();
+  std::vector<Node::Progress> all;
+  for (const auto& [id, address] : machine_.table().members) {
+    all.push_back({.id = id.value(),
+                   .learner = machine_.table().learners.contains(id),
+                   .connected = IsConnected(id),
+                   .match_index = id == id_ ? own.durable.value() : 0});
+    const auto peer = std::ranges::find(own.peers, id, &PeerStatus::id);
+    if (peer == own.peers.end()) continue;
+    all.back().match_index = peer->match.value();
+    all.back().needs_snapshot = peer->needs_snapshot;
+  }
+  return all;
+}
+
 void Member::Propose(Envelope envelope, server::Proposer::Command command, Reply<Result> reply) {
-  if (removed_) return reply(Removed());
+  if (!serving_.ok()) return reply(serving_);
   command.is_control = envelope.kind != Envelope::Kind::kUser;
   const absl::StatusOr<uint64_t> id =
       replica_->proposer().Admit(envelope.body.size(), command.is_control);
@@ -176,20 +242,24 @@ void Member::ProposeOwn(const Envelope& envelope, server::Proposer::Command comm
 }
 
 void Member::Tick() {
-  tick_timer_ = threads_.main->RunAt(threads_.main->Now() + kTickInterval, [this] { Tick(); });
-  const MemberTable& table = machine_->table();
-  if (table.members.contains(id_) && !table.started.contains(id_)) {
-    ProposeOwn({.kind = Envelope::Kind::kStarted, .body = data_id_}, {});
+  host_.main->RunAt(host_.main->Now() + kTickInterval, [this] { Tick(); });
+  const MemberTable& table = machine_.table();
+  const bool has_state = machine_.IsCurrent() || SEEDED_BUG(kVoterBeforeRestore);
+  if (has_state && table.members.contains(id_) && !table.started.contains(id_)) {
+    std::string data_id;
+    PutFixed64(data_id, storage_->data_id);
+    ProposeOwn({.kind = Envelope::Kind::kStarted, .body = data_id}, {});
   }
-  if (leader_ == id_) PromoteLearner();
+  if (leader_ == id_) PromoteNewMember();
   commit_at_last_tick_ = replica_->core().commit();
 }
 
-void Member::PromoteLearner() {
+void Member::PromoteNewMember() {
   const Core& core = replica_->core();
   for (const PeerStatus& peer : core.Status().peers) {
     if (!peer.learner || !peer.recently_active || peer.match < commit_at_last_tick_) continue;
-    if (peer.match == LogIndex(0) || !machine_->table().started.contains(peer.id)) continue;
+    if (peer.match == LogIndex(0) || !machine_.table().started.contains(peer.id)) continue;
+    if (machine_.table().learners.contains(peer.id)) continue;
     // Without the precondition, a promotion that waited for the learner's removal would add it
     // again.
     ProposeOwn(
@@ -207,54 +277,78 @@ void Member::OnAppend(const AppendTask& task) {
 void Member::OnApplied(const Entry& last, size_t bytes) {
   logged_.OnApplied(last.index);
   replica_->OnApplied(last, bytes);
+  if (!SEEDED_BUG(kTransferStopsSnapshots) || !replica_->snapshot_source().held())
+    saver_.OnApplied(last.index, bytes);
+  if (leader_ != id_ || last.term != core().term() || !options_.on_leader_ready) return;
+  if (std::exchange(ready_term_, last.term) == last.term) return;
+  host_.apply->Post([this, term = last.term] { options_.on_leader_ready(term.value()); });
 }
 
-void Member::OnRoleChange(const RoleChange& change) {
-  if (std::exchange(leader_, change.leader) == change.leader) return;
-  Log(leader_ == kNoNode
-          ? fmt::format("no leader in term {}", change.term.value())
-          : fmt::format("member {} leads term {}", HexId(leader_), change.term.value()));
-  if (!options_->on_leader_change) return;
-  threads_.apply->Post([options = options_, change] {
-    options->on_leader_change(change.leader.value(), change.term.value());
-  });
+void Member::OnRestored(LogIndex index) {
+  ++snapshots_restored_;
+  saver_.OnRestored(index);
+}
+
+void Member::OnSaved(const SnapshotSaver::Result& index) {
+  if (index.ok()) return replica_->log_keeper().OnDurable(LogIndex(*index));
+  host_.Log(fmt::format("cannot save a snapshot, so the log keeps growing: {}",
+                        MessageOf(index.status())));
+}
+
+void Member::OnSnapshotCorrupt() {
+  host_.Log("this member's snapshot is corrupt: saving a new one; check the disk");
+  saver_.Save(Reply<SnapshotSaver::Result>([this](const SnapshotSaver::Result& saved) {
+    // Another leader can send its own snapshot.
+    if (!saved.ok() && replica_ != nullptr) replica_->Transfer(kNoNode);
+  }));
+}
+
+void Member::SetLeader(NodeId leader) {
+  if (!serving_.ok()) leader = kNoNode;
+  if (std::exchange(leader_, leader) == leader) return;
+  const uint64_t term = core().term().value();
+  host_.Log(leader == kNoNode ? fmt::format("no leader in term {}", term)
+                              : fmt::format("member {} leads term {}", HexId(leader), term));
+  if (!options_.on_leader_change) return;
+  host_.apply->Post([this, leader, term] { options_.on_leader_change(leader.value(), term); });
 }
 
 void Member::OnTableChanged() {
-  if (machine_->table().removed.contains(id_)) return OnRemoved();
-  std::vector<server::PeerAddress> peers;
-  for (const auto& [id, address] : KnownAddresses()) peers.push_back({id, {UrlOf(address)}});
-  network_->SetPeers(std::move(peers));
-}
-
-void Member::OnSnapshotFailed(const absl::Status& why) {
-  Log(fmt::format("cannot save a snapshot, so the log keeps growing: {}", MessageOf(why)));
+  if (machine_.table().removed.contains(id_)) return OnRemoved();
+  host_.network->SetPeers(superseded_ ? Addresses() : AddressesOf(options_, LoggedTable()));
 }
 
 void Member::OnRemoved() {
-  if (!std::exchange(removed_, true)) Log(MessageOf(Removed()));
+  if (!std::exchange(removed_, true)) StopServing("this member was removed from the cluster");
+}
+
+void Member::StopServing(const std::string& reason) {
+  serving_ = absl::FailedPreconditionError(reason);
+  host_.Log(reason);
+  SetLeader(kNoNode);
 }
 
 // A member that started with an empty directory while the others were down is caught only here.
-std::string Member::ReasonToReject(const server::Hello& hello) const {
-  const MemberTable table = logged_.Extend(machine_->table());
-  const auto known = table.started.find(hello.from);
-  if (known == table.started.end() || known->second == server::InstanceOf(hello)) return {};
-  return fmt::format("member {} has lost its data; remove it, and add a member with a new ID",
-                     HexId(hello.from));
-}
-
-Addresses Member::KnownAddresses() const {
-  Addresses addresses = AddressesOf(*options_);
-  const MemberTable table = logged_.Extend(machine_->table());
-  addresses.insert(table.members.begin(), table.members.end());
-  for (const NodeId id : table.removed) addresses.erase(id);
-  return addresses;
-}
-
-void Member::Log(std::string_view line) const {
-  if (!options_->log) return;
-  threads_.apply->Post([options = options_, text = std::string(line)] { options->log(text); });
+std::string Member::CheckCaller(const server::Hello& hello) {
+  if (superseded_) return std::string(MessageOf(serving_));
+  MemberTable table = LoggedTable();
+  // A working cluster that was created on purpose outranks an earlier one on the same addresses.
+  const bool intended = !options_.create_if_missing && table.started.contains(id_);
+  table.started[id_] = storage_->data_id;
+  const Admission admission = Admit(table, id_, hello);
+  if (admission.proves_loss && !intended && !SEEDED_BUG(kEarlierDataIgnored)) {
+    const std::string reason =
+        fmt::format("this member belongs to a second cluster, because member {} reports that {}",
+                    HexId(hello.from), admission.rejection);
+    superseded_ = true;
+    StopServing(reason);
+    OnTableChanged();
+    host_.background->Post([this, reason] {
+      if (const absl::Status status = Storage::Supersede(host_, reason); !status.ok())
+        host_.Log(MessageOf(status));
+    });
+  }
+  return admission.rejection;
 }
 
 }  // namespace conclave::raft::library

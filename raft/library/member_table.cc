@@ -25,6 +25,18 @@ Addresses ReadAddresses(ByteReader& reader) {
   return addresses;
 }
 
+void PutIds(std::string& out, const std::set<NodeId>& ids) {
+  PutVarint(out, ids.size());
+  for (const NodeId id : ids) PutVarint(out, id.value());
+}
+
+std::set<NodeId> ReadIds(ByteReader& reader) {
+  std::set<NodeId> ids;
+  for (uint64_t left = reader.Varint(); left > 0 && reader.ok(); --left)
+    ids.emplace(reader.Varint());
+  return ids;
+}
+
 }  // namespace
 
 std::string MemberTable::Encode() const {
@@ -36,8 +48,10 @@ std::string MemberTable::Encode() const {
     PutVarint(out, id.value());
     PutFixed64(out, data_id);
   }
-  PutVarint(out, removed.size());
-  for (const NodeId id : removed) PutVarint(out, id.value());
+  PutIds(out, removed);
+  if (learners.empty() && recoveries == 0) return out;  // which release 0.4.0 can read
+  PutIds(out, learners);
+  PutVarint(out, recoveries);
   return out;
 }
 
@@ -48,8 +62,10 @@ absl::StatusOr<MemberTable> MemberTable::Decode(std::string_view bytes) {
     const NodeId id(reader.Varint());
     table.started[id] = reader.Fixed64();
   }
-  for (uint64_t left = reader.Varint(); left > 0 && reader.ok(); --left) {
-    table.removed.emplace(reader.Varint());
+  table.removed = ReadIds(reader);
+  if (reader.remaining() > 0) {
+    table.learners = ReadIds(reader);
+    table.recoveries = reader.Varint();
   }
   if (!reader.finished() || table.founders.empty()) {
     return absl::DataLossError("malformed member table");
@@ -58,14 +74,29 @@ absl::StatusOr<MemberTable> MemberTable::Decode(std::string_view bytes) {
 }
 
 void MemberTable::Apply(const Envelope& command) {
-  if (command.kind == Envelope::Kind::kAdd) {
+  using enum Envelope::Kind;
+  const auto remove = [this](NodeId id) {
+    members.erase(id);
+    started.erase(id);
+    learners.erase(id);
+    removed.insert(id);
+  };
+  if (command.kind == kAdd || command.kind == kAddLearner) {
     members[command.subject] = command.body;
-  } else if (command.kind == Envelope::Kind::kStarted && members.contains(command.proposer)) {
+    if (command.kind == kAddLearner) learners.insert(command.subject);
+  } else if (command.kind == kAllowVote) {
+    learners.erase(command.subject);
+  } else if (command.kind == kStarted && members.contains(command.proposer)) {
     started.try_emplace(command.proposer, ByteReader(command.body).Fixed64());
-  } else if (command.kind == Envelope::Kind::kRemove) {
-    members.erase(command.subject);
-    started.erase(command.subject);
-    removed.insert(command.subject);
+  } else if (command.kind == kRemove) {
+    remove(command.subject);
+  } else if (command.kind == kRecover && command.request_id > recoveries) {
+    recoveries = command.request_id;
+    for (const auto& [id, address] : Addresses(members)) {
+      if (id != command.subject) remove(id);
+    }
+    members[command.subject] = command.body;
+    learners.clear();
   }
 }
 

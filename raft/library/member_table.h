@@ -36,9 +36,8 @@ struct MemberTable {
   // other data.
   std::map<NodeId, uint64_t> started;
   std::set<NodeId> removed;
+  std::set<NodeId> learners = {};  // the members that are not promoted
+  uint64_t recoveries = 0;
 };
-
-// Returns the URL of "host:port" for the peer network.
-inline std::string UrlOf(const std::string& address) { return "http://" + address; }
 
 }  // namespace conclave::raft::library

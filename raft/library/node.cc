@@ -3,6 +3,8 @@
 #include <fmt/format.h>
 
 #include <atomic>
+#include <csignal>
+#include <exception>
 #include <future>
 #include <mutex>
 #include <random>
@@ -16,18 +18,21 @@
 #include "base/posix_executor.h"
 #include "base/posix_file_system.h"
 #include "conclave/raft.h"
-#include "raft/library/first_start.h"
 #include "raft/library/member.h"
+#include "raft/library/recovery.h"
+#include "raft/library/security.h"
+#include "raft/library/tcp_network.h"
 
 namespace conclave::raft {
 
 using library::Reply;
+using Purpose = library::Storage::Purpose;
 using Result = library::Member::Result;
 
 namespace {
 
 absl::Status CheckAddress(const std::string& address) {
-  const absl::StatusOr<server::SocketUrl> url = server::ParseSocketUrl(library::UrlOf(address));
+  const absl::StatusOr<server::SocketUrl> url = server::ParseSocketUrl("http://" + address);
   if (url.ok() && url->port != 0) return absl::OkStatus();
   return absl::InvalidArgumentError(
       fmt::format("invalid address \"{}\": expected host:port or [IPv6 address]:port", address));
@@ -55,6 +60,8 @@ absl::Status CheckOptions(const Options& options) {
        "Options::election_timeout must be between 50 ms and one hour"},
       {options.request_timeout > milliseconds(0) && options.request_timeout <= hours(24),
        "Options::request_timeout must be between 1 ms and one day"},
+      {options.snapshot_log_percent <= 10'000,
+       "Options::snapshot_log_percent must be at most 10000"},
       {options.snapshot_every > 0 && options.snapshot_every_bytes > 0,
        "Options::snapshot_every and snapshot_every_bytes must not be 0"}};
   for (const auto& [holds, message] : rules) {
@@ -69,46 +76,65 @@ absl::Status CheckSize(std::string_view command) {
                                                 command.size(), Node::kCommandBytesMax));
 }
 
-// Returns a random number other than 0.
-uint64_t RandomId() {
+uint64_t RandomSeed() {
   std::random_device random;
-  return (uint64_t{random()} << 32) | random() | 1;
+  return (uint64_t{random()} << 32) | random();
 }
 
-// Runs `work` on `executor`, and blocks until it has run.
-void RunOn(Executor& executor, Task work) {
-  std::packaged_task<void()> task(std::move(work));
-  std::future<void> done = task.get_future();
+// Returns a thread that leaves the program's signals to the program's threads. The threads that it
+// starts inherit that.
+std::unique_ptr<PosixExecutor> StartThread(const std::string& name,
+                                           Scheduling scheduling = Scheduling::kUsual) {
+  sigset_t blocked;
+  sigset_t before;
+  sigfillset(&blocked);
+  for (const int own : {SIGABRT, SIGBUS, SIGFPE, SIGILL, SIGPROF, SIGSEGV, SIGSYS, SIGTRAP})
+    sigdelset(&blocked, own);
+  pthread_sigmask(SIG_BLOCK, &blocked, &before);
+  auto thread = std::make_unique<PosixExecutor>(name, scheduling);
+  pthread_sigmask(SIG_SETMASK, &before, nullptr);
+  return thread;
+}
+
+// Runs `work` on `executor`, blocks until it has run, and returns its result.
+template <typename Work>
+auto RunOn(Executor& executor, Work work) {
+  std::packaged_task<decltype(work())()> task(std::move(work));
+  auto done = task.get_future();
   executor.Post(std::move(task));
-  done.get();
+  return done.get();
 }
 
 }  // namespace
 
 class Node::Impl {
  public:
-  explicit Impl(Options options) : options_(std::move(options)) {}
+  explicit Impl(Options options) : options_(std::move(options)) {
+    apply_thread_ = RunOn(*apply_, [] { return std::this_thread::get_id(); });
+    host_.replica.seed = RandomSeed();
+  }
   ~Impl() { Stop(); }
 
+  absl::Status Create() {
+    return WithNetwork([this] { return storage_->Open(host_, Purpose::kCreate); });
+  }
+
+  absl::StatusOr<uint64_t> Recover() {
+    return WithNetwork([this] { return library::RecoverCluster(host_, *storage_); });
+  }
+
   absl::Status Start(StateMachine* user) {
-    RunOn(*apply_, [this] { apply_thread_ = std::this_thread::get_id(); });
-    absl::Status status = storage_->Open(*fs_, options_, loop_.get(), RandomId(), [this] {
-      return library::FindFounders(options_, loop_.get(), names_.get());
+    return WithNetwork([this, user] {
+      absl::Status status = storage_->Open(host_, Purpose::kStart);
+      if (status.ok()) status = RunOn(*apply_, [&] { return storage_->snapshot->Restore(*user); });
+      if (!status.ok()) return status;
+      member_ = std::make_unique<library::Member>(host_, storage_.get(), user);
+      loop_->RunTurn(Duration::zero());  // updates Now, so that the election timeout starts here
+      status = member_->Start();
+      running_ = status.ok();
+      if (running_) main_->Post([this] { loop_->Run(); });
+      return status;
     });
-    if (status.ok() && storage_->snapshot->index() != LogIndex(0)) {
-      RunOn(*apply_, [&] { status = storage_->snapshot->Restore(*user); });
-    }
-    if (!status.ok()) return status;
-    const library::Threads threads{loop_.get(), apply_.get(), background_.get(), names_.get()};
-    machine_ = std::make_unique<library::UserMachine>(NodeId(options_.id), threads, user,
-                                                      storage_->snapshots.get(),
-                                                      std::move(storage_->snapshot));
-    member_ = std::make_unique<library::Member>(&options_, threads, machine_.get());
-    loop_->RunTurn(Duration::zero());  // updates Now, so that the election timeout starts here
-    status = member_->Start(loop_.get(), *storage_, RandomId());
-    if (status.ok()) status = library::Storage::Confirm(*fs_, options_);
-    if (status.ok()) main_thread_ = std::thread([this] { loop_->Run(); });
-    return status;
   }
 
   void Stop() {
@@ -160,12 +186,34 @@ class Node::Impl {
         "this call would block the apply thread; use Submit with a callback, or another thread");
   }
 
-  // Runs `query` on the apply thread, then replies.
-  void Query(const std::function<void()>& query, Reply<absl::Status> reply) {
-    apply_->Post([&query, reply = std::move(reply)]() mutable {
-      query();
-      reply(absl::OkStatus());
-    });
+  absl::Status Read(bool linearizable, const std::function<void()>& query) {
+    std::exception_ptr thrown;
+    const auto guarded = [&] {
+      try {
+        query();
+      } catch (...) {  // tidy: allow(exceptions) it is the user's, and goes back to the user
+        thrown = std::current_exception();
+      }
+    };
+    absl::Status status = Call<absl::Status>(
+        [&](Reply<absl::Status> reply) { member_->Read(linearizable, guarded, std::move(reply)); });
+    if (thrown) std::rethrow_exception(thrown);
+    return status;
+  }
+
+  absl::Status Add(uint64_t id, const std::string& address, bool learner) {
+    if (absl::Status status = CheckMember(id, address); !status.ok()) return status;
+    const auto add = [&](Reply<Result> reply) {
+      member_->Add(NodeId(id), address, learner, std::move(reply));
+    };
+    return Call<Result>(add).status();
+  }
+
+  // Returns a value of the member, or an empty one after Stop.
+  template <typename T>
+  T Get(T (library::Member::*get)() const) {
+    using Found = absl::StatusOr<T>;
+    return Await<Found>([&](Reply<Found> reply) { reply((member().*get)()); }).value_or(T());
   }
 
   uint64_t id() const { return options_.id; }
@@ -176,6 +224,33 @@ class Node::Impl {
   // Bound the commands whose callbacks have not run yet, which may wait behind a long Save.
   static constexpr size_t kPendingBytesMax = 256 << 20;
   static constexpr size_t kCallbackBytes = 4 << 10;
+
+  // Validates the options and creates the network. Then runs `work` on the main thread.
+  template <typename Work>
+  std::invoke_result_t<Work> WithNetwork(Work work) {
+    return RunOn(*main_, [&]() -> std::invoke_result_t<Work> {
+      if (absl::Status status = CheckOptions(options_); !status.ok()) return status;
+      std::unique_ptr<server::TransportSecurity> security;
+      if (options_.security != nullptr) {
+        auto opened = options_.security->Open([this](std::string_view line) { host_.Log(line); });
+        if (!opened.ok()) return opened.status();
+        security = *std::move(opened);
+      }
+      network_ = std::make_unique<library::TcpNetwork>(loop_.get(), options_, std::move(security));
+      host_.network = network_.get();
+      return work();
+    });
+  }
+
+  // Pauses a thread that has found no free file descriptor. Returns true if it should retry.
+  bool WaitForDescriptor() {
+    if (!running_) return false;
+    if (descriptor_waits_++ % 500 == 0) {
+      host_.Log("cannot open a file: waiting for a free file descriptor; raise `ulimit -n`");
+    }
+    std::this_thread::sleep_for(Milliseconds(20));
+    return true;
+  }
 
   // Returns true if `task` will run on the main event loop, and false after Stop.
   bool Post(Task task) {
@@ -191,7 +266,7 @@ class Node::Impl {
 
   // Each part goes before the executors that it posts to.
   void StopThreads() {
-    if (main_thread_.joinable()) {
+    if (running_) {
       Await<absl::Status>([this](Reply<absl::Status> reply) {
         member_->transfer().StepAside([reply = std::move(reply)]() mutable { reply({}); });
       }).IgnoreError();
@@ -201,12 +276,14 @@ class Node::Impl {
       stopped_ = true;
     }
     loop_->Post([this] { loop_->Stop(); });  // after all that callers wait for
-    if (main_thread_.joinable()) main_thread_.join();
-    member_ = nullptr;
-    names_ = nullptr;
+    main_ = nullptr;
+    if (member_ != nullptr) member_->Stop();
+    network_ = nullptr;
+    running_ = false;
+    save_ = nullptr;
     background_ = nullptr;
     RunOn(*apply_, [] {});
-    machine_ = nullptr;
+    member_ = nullptr;
     // The file system may still work in the directory, so the lock outlives it.
     const std::unique_ptr<DirectoryLock> directory_lock = std::move(storage_->lock);
     storage_ = nullptr;
@@ -219,15 +296,26 @@ class Node::Impl {
 
   const Options options_;
   PosixClock clock_;
-  std::unique_ptr<PosixExecutor> apply_ = std::make_unique<PosixExecutor>("raft-apply");
+  std::unique_ptr<PosixExecutor> main_ = StartThread("raft-main");  // runs loop_
+  std::unique_ptr<PosixExecutor> apply_ = StartThread("raft-apply");
+  std::unique_ptr<PosixExecutor> background_ = StartThread("raft-snapshots");
+  std::unique_ptr<PosixExecutor> save_ = StartThread("raft-save", Scheduling::kBulk);
   std::unique_ptr<server::EventLoop> loop_ = std::make_unique<server::EventLoop>(&clock_);
-  std::unique_ptr<PosixFileSystem> fs_ = std::make_unique<PosixFileSystem>();
+  std::unique_ptr<PosixFileSystem> fs_ = std::make_unique<PosixFileSystem>(
+      PosixFileSystemOptions{.wait_for_descriptor = [this] { return WaitForDescriptor(); }});
+  library::Host host_{.options = &options_,
+                      .main = loop_.get(),
+                      .apply = apply_.get(),
+                      .background = background_.get(),
+                      .save = save_.get(),
+                      .clock = &clock_,
+                      .fs = fs_.get(),
+                      .run_main = [this] { loop_->RunTurn(Milliseconds(5)); }};
+  std::unique_ptr<library::TcpNetwork> network_;
   std::unique_ptr<library::Storage> storage_ = std::make_unique<library::Storage>();
-  std::unique_ptr<library::UserMachine> machine_;
-  std::unique_ptr<PosixExecutor> background_ = std::make_unique<PosixExecutor>("raft-snapshots");
-  std::unique_ptr<PosixExecutor> names_ = std::make_unique<PosixExecutor>("raft-names");
   std::unique_ptr<library::Member> member_;
-  std::thread main_thread_;
+  std::atomic<bool> running_ = false;
+  std::atomic<uint64_t> descriptor_waits_ = 0;
   std::once_flag stop_once_;
   std::atomic<size_t> pending_bytes_ = 0;
 
@@ -236,9 +324,14 @@ class Node::Impl {
   bool stopped_ = false;
 };
 
+absl::Status Node::Create(Options options) { return Impl(std::move(options)).Create(); }
+
+absl::StatusOr<uint64_t> Node::Recover(Options options) {
+  return Impl(std::move(options)).Recover();
+}
+
 absl::StatusOr<std::unique_ptr<Node>> Node::Start(Options options, StateMachine* machine) {
   if (machine == nullptr) return absl::InvalidArgumentError("the state machine is null");
-  if (absl::Status status = CheckOptions(options); !status.ok()) return status;
   auto impl = std::make_unique<Impl>(std::move(options));
   if (absl::Status status = impl->Start(machine); !status.ok()) return status;
   return std::unique_ptr<Node>(new Node(std::move(impl)));
@@ -263,26 +356,32 @@ absl::Status Node::Submit(std::string_view command, std::function<void(Result)> 
 }
 
 absl::Status Node::Read(const std::function<void()>& query) {
-  return impl_->Call<absl::Status>([&](Reply<absl::Status> reply) {
-    impl_->member().AwaitRead(
-        [this, &query, reply = std::move(reply)](const absl::Status& status) mutable {
-          if (!status.ok()) return reply(status);
-          impl_->Query(query, std::move(reply));
-        });
-  });
+  return impl_->Read(/*linearizable=*/true, query);
 }
 
 absl::Status Node::ReadStale(const std::function<void()>& query) {
-  return impl_->Call<absl::Status>(
-      [&](Reply<absl::Status> reply) { impl_->Query(query, std::move(reply)); });
+  return impl_->Read(/*linearizable=*/false, query);
+}
+
+absl::StatusOr<uint64_t> Node::Snapshot() {
+  using Index = absl::StatusOr<uint64_t>;
+  return impl_->Call<Index>(
+      [&](Reply<Index> reply) { impl_->member().Snapshot(std::move(reply)); });
 }
 
 absl::Status Node::AddMember(uint64_t id, const std::string& address) {
-  if (absl::Status status = CheckMember(id, address); !status.ok()) return status;
-  const auto add = [&](Reply<Result> reply) {
-    impl_->member().Add(NodeId(id), address, std::move(reply));
+  return impl_->Add(id, address, /*learner=*/false);
+}
+
+absl::Status Node::AddLearner(uint64_t id, const std::string& address) {
+  return impl_->Add(id, address, /*learner=*/true);
+}
+
+absl::Status Node::PromoteLearner(uint64_t id) {
+  const auto allow = [&](Reply<Result> reply) {
+    impl_->member().AllowVote(NodeId(id), std::move(reply));
   };
-  return impl_->Call<Result>(add).status();
+  return impl_->Call<Result>(allow).status();
 }
 
 absl::Status Node::RemoveMember(uint64_t id) {
@@ -302,10 +401,10 @@ absl::Status Node::TransferLeadership(uint64_t id) {
   });
 }
 
-NodeStatus Node::status() const {
-  using Found = absl::StatusOr<NodeStatus>;
-  return impl_->Await<Found>([this](Reply<Found> reply) { reply(impl_->member().status()); })
-      .value_or(NodeStatus());
+NodeStatus Node::status() const { return impl_->Get(&library::Member::status); }
+
+std::vector<Node::Progress> Node::progress() const {
+  return impl_->Get(&library::Member::progress);
 }
 
 }  // namespace conclave::raft

@@ -8,10 +8,14 @@
 #include <algorithm>
 #include <atomic>
 #include <chrono>
+#include <csignal>
 #include <cstdlib>
 #include <filesystem>
+#include <fstream>
+#include <future>
 #include <map>
 #include <memory>
+#include <stdexcept>
 #include <string>
 #include <thread>
 #include <vector>
@@ -38,8 +42,10 @@ struct Journal : StateMachine {
     text.assign(std::istreambuf_iterator<char>(in), {});
     return absl::OkStatus();
   }
+  std::function<absl::Status(std::ostream&)> SaveInBackground() const override { return view; }
 
   std::string text;
+  std::function<absl::Status(std::ostream&)> view;
 };
 
 // Returns an address that no other test uses: a free port of this process's own loopback address.
@@ -103,7 +109,17 @@ class RaftNodeTest : public ::testing::Test {
 
   void StartCluster(uint64_t size) {
     for (uint64_t id = 1; id <= size; ++id) addresses_[id] = FreeAddress();
+    std::vector<std::future<absl::Status>> created(size);
+    for (uint64_t id = 1; id <= size; ++id)
+      created[id - 1] = std::async(Node::Create, OptionsOf(id));
+    for (auto& status : created) ASSERT_EQ(status.get(), absl::OkStatus());
     for (uint64_t id = 1; id <= size; ++id) ASSERT_EQ(Start(OptionsOf(id)), absl::OkStatus());
+  }
+
+  void Join(uint64_t id) {
+    Options options = OptionsOf(id);
+    options.join = true;
+    ASSERT_EQ(Start(options), absl::OkStatus());
   }
 
   Node& node(uint64_t id) { return *running_.at(id)->node; }
@@ -254,9 +270,124 @@ TEST_F(RaftNodeTest, EmptiedMemberThatStartsFirstCannotElectAStaleOne) {
   ASSERT_EQ(Start(third), absl::OkStatus());
   ASSERT_TRUE(Eventually([&] { return rejected->load(); }));
   EXPECT_EQ(node(3).status().leader, 0u);
+  ASSERT_TRUE(Eventually([&] { return !IsVoter(2); }));
+  EXPECT_THAT(node(2).Submit("x").status().ToString(), HasSubstr("second cluster"));
   running_.erase(2);
+  EXPECT_THAT(Start(OptionsOf(2)).ToString(), HasSubstr("second cluster"));
   ASSERT_EQ(Start(OptionsOf(1)), absl::OkStatus());
   EXPECT_EQ(Read(3), "oldnew");
+}
+
+TEST_F(RaftNodeTest, CreatesAClusterOnlyOnRequestAndOnce) {
+  addresses_ = {{1, FreeAddress()}};
+  Options options = OptionsOf(1);
+  options.create_if_missing = false;
+  EXPECT_THAT(Start(options).ToString(), HasSubstr("call Node::Create"));
+  ASSERT_EQ(Node::Create(options), absl::OkStatus());
+  EXPECT_TRUE(absl::IsAlreadyExists(Node::Create(options)));
+  ASSERT_EQ(Start(options), absl::OkStatus());
+
+  addresses_[2] = FreeAddress();
+  ASSERT_EQ(node(1).AddLearner(2, addresses_[2]), absl::OkStatus());
+  Join(2);
+  Append(2, 1);
+  running_.erase(1);
+  std::filesystem::remove_all(options.directory);
+  EXPECT_THAT(Node::Create(options).ToString(), HasSubstr("has run before")) << "member 2 dials it";
+}
+
+TEST_F(RaftNodeTest, LearnerServesWithoutAVoteUntilItIsPromoted) {
+  StartCluster(1);
+  addresses_[2] = FreeAddress();
+  ASSERT_EQ(node(1).AddLearner(2, addresses_[2]), absl::OkStatus());
+  EXPECT_FALSE(node(1).progress().at(1).connected);
+  Join(2);
+  Append(2, 30);
+  EXPECT_TRUE(Eventually([&] { return node(1).progress().at(1).match_index > 30; }));
+  EXPECT_TRUE(node(1).progress().at(1).learner && node(1).progress().at(1).connected);
+  EXPECT_FALSE(IsVoter(2));
+  EXPECT_TRUE(absl::IsNotFound(node(2).PromoteLearner(1)));
+  ASSERT_EQ(node(2).PromoteLearner(2), absl::OkStatus());
+  EXPECT_TRUE(Eventually([&] { return IsVoter(2); }));
+}
+
+TEST_F(RaftNodeTest, RecoversFromASurvivorAndFromABackup) {
+  StartCluster(3);
+  Append(1, 2);
+  const uint64_t saved = node(1).Snapshot().value();
+  std::filesystem::create_directory(OptionsOf(9).directory);
+  std::filesystem::copy(OptionsOf(1).directory + "/snapshot", OptionsOf(9).directory);
+  Append(1, 1, "y");
+  running_.erase(1);
+  EXPECT_THAT(Node::Recover(OptionsOf(1)).status().ToString(), HasSubstr("is running"));
+  running_.clear();
+  ASSERT_GT(Node::Recover(OptionsOf(1)).value(), saved);
+
+  std::promise<std::string> when_ready;
+  Journal journal;
+  Options options = OptionsOf(1);
+  options.on_leader_ready = [&](uint64_t) { when_ready.set_value(journal.text); };
+  std::unique_ptr<Node> survivor = Node::Start(options, &journal).value();
+  EXPECT_EQ(when_ready.get_future().get(), "xxy");
+  ASSERT_EQ(Start(OptionsOf(2)), absl::OkStatus());
+  EXPECT_TRUE(Eventually([&] { return node(2).status().removed; }));
+  survivor = nullptr;
+  running_.clear();
+
+  addresses_ = {{9, FreeAddress()}};
+  EXPECT_TRUE(absl::IsDataLoss(Start(OptionsOf(9))));
+  ASSERT_EQ(Node::Recover(OptionsOf(9)).value(), saved);
+  ASSERT_EQ(Start(OptionsOf(9)), absl::OkStatus());
+  addresses_[10] = FreeAddress();
+  ASSERT_EQ(node(9).AddMember(10, addresses_[10]), absl::OkStatus());
+  Join(10);
+  EXPECT_EQ(Read(10), "xx");
+}
+
+TEST_F(RaftNodeTest, ServesWhileAViewIsSavedAndCancelsItOnStop) {
+  StartCluster(1);
+  std::promise<void> saving;
+  const auto endless = [&](std::ostream& out) {
+    saving.set_value();
+    while (out << std::string(1000, ' ')) std::this_thread::sleep_for(1ms);
+    return absl::OkStatus();
+  };
+  ASSERT_EQ(node(1).Read([&] { running_.at(1)->journal.view = endless; }), absl::OkStatus());
+  auto snapshot = std::async([&] { return node(1).Snapshot(); });
+  saving.get_future().wait();
+  Append(1, 30);
+  EXPECT_EQ(node(1).status().snapshot_index, 0u);
+  node(1).Stop();
+  EXPECT_TRUE(absl::IsCancelled(snapshot.get().status()));
+}
+
+TEST_F(RaftNodeTest, SavesWhenTheLogHasGrownInProportionToTheState) {
+  addresses_ = {{1, FreeAddress()}};
+  Options options = OptionsOf(1);
+  options.snapshot_log_percent = 50;
+  ASSERT_EQ(Start(options), absl::OkStatus());
+  Append(1, 1, std::string(100'000, 'x'));
+  const uint64_t saved = node(1).Snapshot().value();
+  Append(1, 100);
+  EXPECT_EQ(node(1).status().snapshot_index, saved);
+  Append(1, 1, std::string(50'000, 'x'));
+  EXPECT_TRUE(Eventually([&] { return node(1).status().snapshot_index > saved; }));
+}
+
+TEST_F(RaftNodeTest, LeavesExceptionsAndSignalsToTheProgram) {
+  StartCluster(1);
+  EXPECT_THROW(node(1).Read([] { std::string().at(1); }).IgnoreError(), std::out_of_range);
+  Append(1, 1);
+  int threads = 0;
+  for (const auto& task : std::filesystem::directory_iterator("/proc/self/task")) {
+    std::ifstream file(task.path() / "status");
+    const std::string status(std::istreambuf_iterator<char>(file), {});
+    if (!status.starts_with("Name:\traft-") && !status.starts_with("Name:\tdisk-")) continue;
+    const uint64_t blocked = std::stoull(status.substr(status.find("SigBlk:") + 7), nullptr, 16);
+    EXPECT_TRUE(blocked >> (SIGTERM - 1) & 1) << status;
+    ++threads;
+  }
+  EXPECT_EQ(threads, 7);
 }
 
 TEST_F(RaftNodeTest, FailedFirstStartLeavesNoCluster) {

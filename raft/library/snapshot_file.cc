@@ -12,6 +12,7 @@
 #include "base/coding.h"
 #include "base/crc32c.h"
 #include "base/text.h"
+#include "raft/library/reply.h"
 
 namespace conclave::raft::library {
 
@@ -22,12 +23,12 @@ constexpr uint64_t kInstalledAt = kMagic.size();      // one byte, which the che
 constexpr uint64_t kHeaderSizeAt = kInstalledAt + 1;  // where the checksum begins
 constexpr uint64_t kHeaderAt = kHeaderSizeAt + 4;
 constexpr uint64_t kChecksumBytes = 4;
-constexpr size_t kBlockBytes = 256 << 10;
+constexpr size_t kBlockBytes = 64 << 10;
 
 // Appends to a file from kHeaderSizeAt on, and computes the checksum.
 class FileWriter : public std::streambuf {
  public:
-  explicit FileWriter(File* file) : file_(file) {
+  FileWriter(File* file, const std::atomic<bool>* cancelled) : file_(file), cancelled_(cancelled) {
     setp(block_.data(), block_.data() + kBlockBytes);
   }
 
@@ -49,6 +50,7 @@ class FileWriter : public std::streambuf {
 
   void WriteBlock() {
     const std::string_view bytes(pbase(), pptr());
+    if (*cancelled_) status_ = Stopped();
     if (status_.ok()) status_ = file_->WriteAt(offset_, bytes);
     crc_ = ExtendCrc32c(crc_, bytes);
     offset_ += bytes.size();
@@ -56,6 +58,7 @@ class FileWriter : public std::streambuf {
   }
 
   File* const file_;
+  const std::atomic<bool>* const cancelled_;
   std::string block_ = std::string(kBlockBytes, '\0');
   uint64_t offset_ = kHeaderSizeAt;
   uint32_t crc_ = 0;
@@ -114,18 +117,15 @@ absl::StatusOr<std::unique_ptr<File>> SnapshotFile::Create(FileSystem& fs,
   return fs.Open(path, OpenMode::kMustNotExist);
 }
 
-absl::Status SnapshotFile::Write(FileSystem& fs, const std::string& path,
-                                 const SnapshotHeader& header, const StateMachine* machine) {
-  const absl::StatusOr<std::unique_ptr<File>> file = Create(fs, path);
-  if (!file.ok()) return file.status();
-  if (absl::Status status = (*file)->WriteAt(0, std::string(kMagic) + '\0'); !status.ok()) {
+absl::Status SnapshotFile::Write(File& file, const SnapshotHeader& header, const StateWriter& state,
+                                 const std::atomic<bool>& cancelled) {
+  if (absl::Status status = file.WriteAt(0, std::string(kMagic) + '\0'); !status.ok())
     return status;
-  }
-  FileWriter writer(file->get());
+  FileWriter writer(&file, &cancelled);
   std::ostream out(&writer);
   out.imbue(std::locale::classic());  // members may have different locales
   out << EncodeHeader(header);
-  absl::Status saved = machine != nullptr ? machine->Save(out) : absl::OkStatus();
+  absl::Status saved = state ? state(out) : absl::OkStatus();
   if (absl::Status status = writer.Finish(); !status.ok()) return status;
   if (!saved.ok()) return saved;
   return out ? absl::OkStatus() : absl::AbortedError("Save left its stream in a failed state");
@@ -136,18 +136,22 @@ absl::StatusOr<SnapshotFile::Shared> SnapshotFile::Open(FileSystem& fs, const st
   if (!file.ok()) return file.status();
   auto snapshot = std::make_shared<SnapshotFile>();
   snapshot->file_ = *std::move(file);
-  absl::Status status = snapshot->Verify();
+  const absl::StatusOr<uint64_t> size = snapshot->file_->Size();
+  snapshot->size_ = size.value_or(0);
+  absl::Status status = size.ok() ? snapshot->Verify() : size.status();
   if (status.ok()) status = snapshot->ReadHeader();
   if (status.ok()) return snapshot;
   return absl::Status(status.code(),
                       fmt::format("cannot read the snapshot {}: {}", path, MessageOf(status)));
 }
 
-absl::Status SnapshotFile::Verify() {
-  const absl::StatusOr<uint64_t> size = file_->Size();
-  if (!size.ok()) return size.status();
-  size_ = *size;
+absl::Status SnapshotFile::Verify() const {
   if (size_ < kHeaderAt + kChecksumBytes) return absl::DataLossError("the file is truncated");
+  const absl::StatusOr<std::string> prefix = file_->ReadAt(0, kHeaderSizeAt);
+  if (!prefix.ok()) return prefix.status();
+  ByteReader start(*prefix);
+  if (start.Take(kMagic.size()) != kMagic || start.Byte() > 1)
+    return absl::DataLossError("unknown format");
   FileReader reader(file_.get(), {kHeaderSizeAt, size_ - kChecksumBytes});
   uint32_t crc = 0;
   for (std::string_view block = reader.Next(); !block.empty(); block = reader.Next()) {
@@ -161,16 +165,12 @@ absl::Status SnapshotFile::Verify() {
 }
 
 absl::Status SnapshotFile::ReadHeader() {
-  const absl::StatusOr<std::string> prefix = file_->ReadAt(0, kHeaderAt);
+  const absl::StatusOr<std::string> prefix = file_->ReadAt(kInstalledAt, kHeaderAt - kInstalledAt);
   if (!prefix.ok()) return prefix.status();
   ByteReader start(*prefix);
-  const bool known = start.Take(kMagic.size()) == kMagic;
-  const uint8_t installed = start.Byte();
+  installed_ = start.Byte() == 1;
   state_offset_ = kHeaderAt + start.Fixed32();
-  if (!known || installed > 1 || state_offset_ > size_ - kChecksumBytes) {
-    return absl::DataLossError("unknown format");
-  }
-  installed_ = installed == 1;
+  if (state_offset_ > size_ - kChecksumBytes) return absl::DataLossError("unknown format");
   const absl::StatusOr<std::string> fields = file_->ReadAt(kHeaderAt, state_offset_ - kHeaderAt);
   if (!fields.ok()) return fields.status();
   ByteReader reader(*fields);
@@ -188,6 +188,7 @@ absl::Status SnapshotFile::MarkInstalled() {
 }
 
 absl::Status SnapshotFile::Restore(StateMachine& machine) {
+  if (index() == LogIndex(0)) return absl::OkStatus();
   FileReader reader(file_.get(), {state_offset_, size_ - kChecksumBytes});
   std::istream in(&reader);
   in.imbue(std::locale::classic());

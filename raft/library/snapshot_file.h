@@ -3,7 +3,9 @@
 // may read one file.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 
@@ -20,15 +22,18 @@ struct SnapshotHeader {
   MemberTable table;
 };
 
+using StateWriter = std::function<absl::Status(std::ostream& out)>;
+
 class SnapshotFile {
  public:
   using Shared = std::shared_ptr<SnapshotFile>;
 
   // Opens `path` as an empty file.
   static absl::StatusOr<std::unique_ptr<File>> Create(FileSystem& fs, const std::string& path);
-  // Writes a snapshot, but does not sync it. `machine` is null for the state at index 0.
-  static absl::Status Write(FileSystem& fs, const std::string& path, const SnapshotHeader& header,
-                            const StateMachine* machine);
+  // Writes a snapshot, but does not sync it. `state` is null at index 0. Its stream fails once
+  // `cancelled` is set.
+  static absl::Status Write(File& file, const SnapshotHeader& header, const StateWriter& state,
+                            const std::atomic<bool>& cancelled);
   // Opens a snapshot and verifies all of it. Returns DataLoss if it is corrupt.
   static absl::StatusOr<Shared> Open(FileSystem& fs, const std::string& path);
 
@@ -39,13 +44,14 @@ class SnapshotFile {
   bool installed() const { return installed_; }
   File& file() { return *file_; }
 
+  // Reads the whole file again. Returns DataLoss if it is corrupt.
+  absl::Status Verify() const;
   // Records that the snapshot came from another member, but does not sync that.
   absl::Status MarkInstalled();
-  // Replaces the state of `machine`. Returns its error, or that of the disk.
+  // Replaces the state of `machine`, except at index 0. Returns its error, or that of the disk.
   absl::Status Restore(StateMachine& machine);
 
  private:
-  absl::Status Verify();
   absl::Status ReadHeader();
 
   std::unique_ptr<File> file_;

@@ -1,5 +1,6 @@
 #include "raft/library/snapshot_store.h"
 
+#include <algorithm>
 #include <cstdint>
 #include <utility>
 
@@ -9,17 +10,30 @@ namespace conclave::raft::library {
 
 namespace {
 
+// Syncs of the WAL wait for at most this much of a snapshot.
+constexpr uint64_t kWriteBackBytes = 1 << 20;
+
 // A chunk is the file's size followed by bytes of the file. A key is the next offset.
 class Sender : public server::OutgoingSnapshot {
  public:
-  explicit Sender(SnapshotFile::Shared snapshot) : snapshot_(std::move(snapshot)) {}
+  Sender(SnapshotFile::Shared snapshot, std::function<void()> corrupt)
+      : snapshot_(std::move(snapshot)), corrupt_(std::move(corrupt)) {}
 
   uint64_t SizeBytes() const override { return snapshot_->size(); }
 
   absl::StatusOr<std::string> Read(std::string_view after_key, size_t bytes_max) override {
     const uint64_t offset = after_key.empty() ? 0 : ByteReader(after_key).Fixed64();
-    const absl::StatusOr<std::string> bytes = snapshot_->file().ReadAt(offset, bytes_max);
-    if (!bytes.ok()) return bytes.status();
+    const absl::StatusOr<std::string> bytes =
+        snapshot_->file().ReadAt(offset, std::min<uint64_t>(bytes_max, snapshot_->size() - offset));
+    absl::Status status = bytes.status();
+    // The receiver finds a corrupt file too, but only this member can replace it.
+    if (bytes.ok() && (bytes->size() < bytes_max || offset + bytes_max == snapshot_->size())) {
+      status = snapshot_->Verify();
+    }
+    if (!status.ok()) {
+      corrupt_();
+      return status;
+    }
     std::string chunk;
     PutFixed64(chunk, snapshot_->size());
     return chunk.append(*bytes);
@@ -27,6 +41,7 @@ class Sender : public server::OutgoingSnapshot {
 
  private:
   const SnapshotFile::Shared snapshot_;
+  const std::function<void()> corrupt_;
 };
 
 }  // namespace
@@ -92,27 +107,49 @@ absl::StatusOr<SnapshotFile::Shared> SnapshotStore::Open() {
   return opened;
 }
 
-absl::Status SnapshotStore::Save(const SnapshotHeader& header, const StateMachine* machine) const {
-  absl::Status status = SnapshotFile::Write(*fs_, saved_path_, header, machine);
-  if (!status.ok()) RemoveIfPresent(saved_path_).IgnoreError();  // the log may need the space
-  return status;
+absl::StatusOr<std::unique_ptr<File>> SnapshotStore::BeginSave() const {
+  return SnapshotFile::Create(*fs_, saved_path_);
 }
 
-absl::StatusOr<SnapshotFile::Shared> SnapshotStore::Commit() {
+absl::StatusOr<SnapshotFile::Shared> SnapshotStore::FinishSave(const absl::Status& written) const {
+  if (!written.ok()) return written;
   const absl::StatusOr<SnapshotFile::Shared> saved = SnapshotFile::Open(*fs_, saved_path_);
   absl::Status status = saved.status();
+  for (uint64_t at = 0; status.ok() && at + kWriteBackBytes < (*saved)->size();
+       at += kWriteBackBytes) {
+    status = (*saved)->file().WriteBack(at, kWriteBackBytes);
+  }
+  if (status.ok()) status = (*saved)->file().Sync();
+  return status.ok() ? saved : status;
+}
+
+absl::StatusOr<SnapshotFile::Shared> SnapshotStore::Commit(
+    const absl::StatusOr<SnapshotFile::Shared>& saved) {
+  absl::Status status = saved.status();
   // A received snapshot may have overtaken the saved one.
-  if (saved.ok() && (current_ == nullptr || (*saved)->index() > current_->index())) {
-    status = (*saved)->file().Sync();
+  if (saved.ok() && (current_ == nullptr || (*saved)->index() >= current_->index())) {
+    // Until a later entry is applied, the WAL may still be the one from before an installation.
+    if (current_ != nullptr && current_->installed() && (*saved)->index() == current_->index()) {
+      status = (*saved)->MarkInstalled();
+      status.Update((*saved)->file().Sync());
+    }
     if (status.ok()) status = MakeCurrent(saved_path_, *saved);
   }
-  status.Update(RemoveIfPresent(saved_path_));
+  status.Update(RemoveIfPresent(saved_path_));  // the log may need the space
   if (!status.ok()) return status;
   return current_;
 }
 
-std::unique_ptr<server::OutgoingSnapshot> SnapshotStore::Send(SnapshotFile::Shared snapshot) {
-  return std::make_unique<Sender>(std::move(snapshot));
+absl::StatusOr<SnapshotFile::Shared> SnapshotStore::Save(const SnapshotHeader& header,
+                                                         const StateWriter& state) {
+  const absl::StatusOr<std::unique_ptr<File>> file = BeginSave();
+  if (!file.ok()) return file.status();
+  return Commit(FinishSave(SnapshotFile::Write(**file, header, state, /*cancelled=*/false)));
+}
+
+std::unique_ptr<server::OutgoingSnapshot> SnapshotStore::Send(SnapshotFile::Shared snapshot,
+                                                              std::function<void()> corrupt) {
+  return std::make_unique<Sender>(std::move(snapshot), std::move(corrupt));
 }
 
 std::unique_ptr<server::IncomingSnapshot> SnapshotStore::Receive(

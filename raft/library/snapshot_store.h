@@ -22,13 +22,21 @@ class SnapshotStore {
   // Opens the current snapshot, and removes unfinished ones. Returns NotFound if there is none.
   absl::StatusOr<SnapshotFile::Shared> Open();
 
-  // Writes a snapshot for Commit. Any thread, once the previous Commit has returned.
-  absl::Status Save(const SnapshotHeader& header, const StateMachine* machine) const;
-  // Makes the saved snapshot the current one and returns it, unless the current one is as new.
-  absl::StatusOr<SnapshotFile::Shared> Commit();
+  // A save has these three steps. The first two may run on any thread, after the last save's
+  // Commit. Returns the empty file for SnapshotFile::Write.
+  absl::StatusOr<std::unique_ptr<File>> BeginSave() const;
+  // Verifies and syncs that file, unless `written` is an error.
+  absl::StatusOr<SnapshotFile::Shared> FinishSave(const absl::Status& written) const;
+  // Makes `saved` the current snapshot, unless that is newer, and returns the current one. If
+  // `saved` is an error, removes the file.
+  absl::StatusOr<SnapshotFile::Shared> Commit(const absl::StatusOr<SnapshotFile::Shared>& saved);
+  // Runs all three steps.
+  absl::StatusOr<SnapshotFile::Shared> Save(const SnapshotHeader& header, const StateWriter& state);
 
-  // Returns the sender of a snapshot. Any thread; does not block.
-  static std::unique_ptr<server::OutgoingSnapshot> Send(SnapshotFile::Shared snapshot);
+  // Returns the sender of a snapshot, whose Read calls `corrupt` if the file is unusable. Any
+  // thread; does not block.
+  static std::unique_ptr<server::OutgoingSnapshot> Send(
+      SnapshotFile::Shared snapshot, std::function<void()> corrupt = [] {});
   // Returns the receiver of a snapshot, whose Activate calls `activate`. Any thread; does not
   // block.
   std::unique_ptr<server::IncomingSnapshot> Receive(

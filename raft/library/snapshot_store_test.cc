@@ -15,7 +15,7 @@ struct Text : StateMachine {
   std::string Apply(uint64_t, std::string_view) override { return {}; }
   absl::Status Save(std::ostream& out) const override {
     out << text;
-    return fails ? absl::InternalError("cannot save") : absl::OkStatus();
+    return absl::OkStatus();
   }
   absl::Status Restore(std::istream& in) override {
     text.assign(std::istreambuf_iterator<char>(in), {});
@@ -23,7 +23,6 @@ struct Text : StateMachine {
   }
 
   std::string text;
-  bool fails = false;
 };
 
 class SnapshotStoreTest : public ::testing::Test {
@@ -33,13 +32,17 @@ class SnapshotStoreTest : public ::testing::Test {
     EXPECT_TRUE(fs_.CreateDirectory("b").ok());
     table_.started = {{NodeId(1), 77}};
     table_.removed = {NodeId(9)};
+    table_.learners = {NodeId(300)};
+    table_.recoveries = 2;
   }
 
   SnapshotFile::Shared Store(SnapshotStore& store, uint64_t index, const std::string& text) {
     Text machine;
     machine.text = text;
-    EXPECT_TRUE(store.Save({{LogIndex(index), Term(2), "voters"}, table_}, &machine).ok());
-    return *store.Commit();
+    return store
+        .Save({{LogIndex(index), Term(2), "voters"}, table_},
+              [&](std::ostream& out) { return machine.Save(out); })
+        .value();
   }
 
   static std::string TextOf(SnapshotFile& snapshot) {
@@ -97,9 +100,8 @@ TEST_F(SnapshotStoreTest, DetectsEveryFlippedByteAndEveryTruncation) {
 
 TEST_F(SnapshotStoreTest, FailedSaveKeepsTheCurrentSnapshot) {
   Store(a_, 1, "old");
-  Text machine;
-  machine.fails = true;
-  EXPECT_FALSE(a_.Save({{LogIndex(2), Term(2), ""}, table_}, &machine).ok());
+  const auto fails = [](std::ostream&) { return absl::InternalError("cannot save"); };
+  EXPECT_FALSE(a_.Save({{LogIndex(2), Term(2), ""}, table_}, fails).ok());
   EXPECT_FALSE(fs_.Exists("a/snapshot.saved"));
   EXPECT_EQ(TextOf(**a_.Open()), "old");
 }
@@ -109,6 +111,7 @@ TEST_F(SnapshotStoreTest, OlderSaveDoesNotReplaceAReceivedSnapshot) {
   EXPECT_TRUE(absl::IsDataLoss(Transfer(sent, 51)));
   ASSERT_TRUE(Transfer(sent, 50).ok());
   EXPECT_EQ(Store(b_, 20, "older")->index(), LogIndex(50));
+  Store(b_, 50, "received");  // saving the same state again keeps the mark
   const SnapshotFile::Shared found = *b_.Open();
   EXPECT_EQ(TextOf(*found), "received");
   EXPECT_TRUE(found->installed());

@@ -1,31 +1,32 @@
-// A member's directory: its lock, its WAL and its snapshots. Opened before the member's threads
-// start.
+// A member's directory: its lock, its WAL and its snapshots (docs/internals/storage.md). All
+// functions block.
 #pragma once
 
 #include <cstdint>
 #include <memory>
-
-#include "absl/functional/function_ref.h"
+#include <string_view>
 #include "absl/status/statusor.h"
-#include "base/executor.h"
-#include "base/file_system.h"
-#include "conclave/raft.h"
+#include "raft/library/host.h"
 #include "raft/library/snapshot_store.h"
 #include "raft/wal/wal.h"
 
 namespace conclave::raft::library {
 
 struct Storage {
-  using Founders = absl::FunctionRef<absl::StatusOr<Addresses>()>;
+  enum class Purpose { kStart, kCreate, kRecover };  // the function of Node
 
-  // Opens the directory. If it has no data, creates that of the cluster which `founders` returns,
-  // with `new_data_id`. The WAL's callbacks run on `main`. Blocks, and returns the errors of
-  // Node::Start.
-  absl::Status Open(FileSystem& fs, const Options& options, Executor* main, uint64_t new_data_id,
-                    Founders founders);
+  // Opens the directory, and creates its data if `purpose` and the other members allow it. Returns
+  // the errors of that function of Node.
+  absl::Status Open(const Host& host, Purpose purpose);
   // Makes the data that Open has created permanent. Until then the next Open creates it again, so a
   // start that fails does not fix the cluster's founders. The member must not vote before.
-  static absl::Status Confirm(FileSystem& fs, const Options& options);
+  static absl::Status Confirm(const Host& host);
+  // Stores the data ID, without which the member does not start.
+  static absl::Status WriteDataId(const Host& host, uint64_t id);
+  // Makes every later start fail with `reason`.
+  static absl::Status Supersede(const Host& host, std::string_view reason);
+  // Records, without a sync, that the next start may apply the log up to `entry`. Apply executor.
+  void MarkApplied(const Entry& entry);
 
   std::unique_ptr<DirectoryLock> lock;
   uint64_t data_id = 0;  // tells this directory from an earlier one of the same member
@@ -33,6 +34,14 @@ struct Storage {
   SnapshotFile::Shared snapshot;  // as found
   std::unique_ptr<Wal> wal;
   RecoveredState recovered;
+
+ private:
+  absl::Status CreateIfEmpty(const Host& host, Purpose purpose);
+  absl::Status OpenLog(const Host& host, bool recovering);
+  void ReadAppliedMark(const Host& host);
+
+  std::unique_ptr<File> applied_file_;  // null if the disk had no space for it
+  LogIndex marked_;                     // by an earlier run
 };
 
 }  // namespace conclave::raft::library

@@ -2,11 +2,12 @@
 
 #include <fmt/format.h>
 
-#include <chrono>
-#include <future>
+#include <algorithm>
+#include <functional>
 #include <iterator>
 
 #include "base/check.h"
+#include "base/seeded_bug.h"
 #include "base/text.h"
 #include "raft/library/envelope.h"
 
@@ -14,7 +15,7 @@ namespace conclave::raft::library {
 
 namespace {
 
-// With a slow Apply, a result must not wait for the rest of a large batch.
+// Results, queries and callbacks wait this long for a batch, and for one more command.
 constexpr Duration kReportAfter = Milliseconds(2);
 
 template <typename T>
@@ -26,14 +27,16 @@ T ParsedOrDie(absl::StatusOr<T> parsed, const Entry& entry) {
 
 }  // namespace
 
-UserMachine::UserMachine(NodeId member, const Threads& threads, raft::StateMachine* user,
-                         SnapshotStore* store, SnapshotFile::Shared snapshot)
-    : member_(member),
-      threads_(threads),
+UserMachine::UserMachine(const Host& host, raft::StateMachine* user, Storage* storage,
+                         Observer* observer)
+    : host_(host),
       user_(user),
-      store_(store),
-      snapshot_(std::move(snapshot)),
+      storage_(storage),
+      observer_(observer),
+      snapshot_(std::move(storage->snapshot)),
       table_(snapshot_->header().table),
+      reported_(snapshot_->index()),
+      current_from_(storage->recovered.commit),
       applied_(snapshot_->header()),
       applied_index_(snapshot_->index().value()) {}
 
@@ -46,21 +49,74 @@ bool UserMachine::IsControl(std::string_view command) const {
   return envelope.ok() && envelope->kind != Envelope::Kind::kUser;
 }
 
+size_t UserMachine::queued() const {
+  const std::lock_guard lock(mutex_);
+  return queue_.size();
+}
+
+void UserMachine::WhenCurrent(Task task) {
+  if (IsCurrent()) return task();
+  waiting_.emplace(current_from_, std::move(task));
+}
+
+void UserMachine::Cancel() {
+  waiting_.clear();
+  const std::lock_guard lock(mutex_);
+  to_restore_ = nullptr;
+  queue_.clear();
+}
+
 void UserMachine::Apply(std::vector<Entry> entries) {
-  threads_.apply->Post([this, entries = std::move(entries)] {
-    using Clock = std::chrono::steady_clock;
-    for (auto entry = entries.begin(); entry != entries.end();) {
-      Batch batch;
-      const Clock::time_point report_at = Clock::now() + kReportAfter;
-      do {
-        ApplyEntry(*entry, batch);
-      } while (++entry != entries.end() && Clock::now() < report_at);
-      batch.last = *std::prev(entry);
-      applied_index_ = batch.last.index.value();
-      threads_.main->Post(
-          [this, batch = std::move(batch)]() mutable { OnApplied(std::move(batch)); });
-    }
+  const std::lock_guard lock(mutex_);
+  std::ranges::move(entries, std::back_inserter(queue_));
+  Schedule();
+}
+
+void UserMachine::Schedule() {
+  if (scheduled_ || (to_restore_ == nullptr && queue_.empty())) return;
+  scheduled_ = true;
+  host_.apply->Post([this] { RunQueue(); });
+}
+
+void UserMachine::RunQueue() {
+  std::unique_lock lock(mutex_);
+  SnapshotFile::Shared snapshot = std::move(to_restore_);
+  lock.unlock();
+  if (snapshot != nullptr) Restore(*std::exchange(snapshot, nullptr));
+  ApplyBatch();
+  lock.lock();
+  scheduled_ = false;
+  Schedule();
+}
+
+void UserMachine::Restore(SnapshotFile& snapshot) {
+  if (const absl::Status status = snapshot.Restore(*user_); !status.ok()) Fatal(MessageOf(status));
+  applied_ = snapshot.header();
+  applied_index_ = snapshot.index().value();
+  host_.main->Post([this, index = snapshot.index()] {
+    observer_->OnRestored(index);
+    OnReached(index);
   });
+}
+
+void UserMachine::ApplyBatch() {
+  Batch batch;
+  if (!TakeEntry(batch.last)) return;
+  const Instant report_at = host_.clock->Now() + kReportAfter;
+  do {
+    ApplyEntry(batch.last, batch);
+  } while (host_.clock->Now() < report_at && TakeEntry(batch.last));
+  storage_->MarkApplied(batch.last);
+  applied_index_ = batch.last.index.value();
+  host_.main->Post([this, batch = std::move(batch)]() mutable { OnApplied(std::move(batch)); });
+}
+
+bool UserMachine::TakeEntry(Entry& entry) {
+  const std::lock_guard lock(mutex_);
+  if (to_restore_ != nullptr || queue_.empty()) return false;
+  entry = std::move(queue_.front());
+  queue_.pop_front();
+  return true;
 }
 
 void UserMachine::ApplyEntry(const Entry& entry, Batch& batch) {
@@ -84,7 +140,7 @@ void UserMachine::ApplyEntry(const Entry& entry, Batch& batch) {
     applied_.table.Apply(command);
     batch.table = applied_.table;
   }
-  if (command.proposer == member_)
+  if (command.proposer.value() == host_.options->id)
     batch.results.emplace_back(command.request_id, std::move(result));
 }
 
@@ -98,41 +154,38 @@ void UserMachine::OnApplied(Batch batch) {
   for (auto& [request_id, result] : batch.results)
     observer_->OnResult(request_id, std::move(result));
   if (!overtaken) observer_->OnApplied(batch.last, batch.bytes);
+  OnReached(batch.last.index);
 }
 
-server::StateMachine::Work UserMachine::Flush() {
-  std::packaged_task<absl::Status()> save([this] { return store_->Save(applied_, user_); });
-  std::future<absl::Status> saved = save.get_future();
-  threads_.apply->Post(std::move(save));
-  return [this, saved = std::move(saved)]() mutable {
-    const absl::Status status = saved.get();
-    const absl::StatusOr<SnapshotFile::Shared> current = status.ok() ? store_->Commit() : status;
-    threads_.main->Post([this, current] {
-      if (!current.ok()) return observer_->OnSnapshotFailed(current.status());
-      SetSnapshot(*current);
-    });
-    return current.status();
-  };
+void UserMachine::OnReached(LogIndex index) {
+  reported_ = index;
+  while (!waiting_.empty() && waiting_.begin()->first <= index) {
+    waiting_.extract(waiting_.begin()).mapped()();
+  }
 }
 
 std::unique_ptr<server::OutgoingSnapshot> UserMachine::ReadSnapshot() {
-  return SnapshotStore::Send(snapshot_);
+  return SnapshotStore::Send(snapshot_, [this, sent = snapshot_] {
+    host_.main->Post([this, sent] {
+      if (sent == snapshot_ && !SEEDED_BUG(kCorruptSnapshotResent)) observer_->OnSnapshotCorrupt();
+    });
+  });
 }
 
 std::unique_ptr<server::IncomingSnapshot> UserMachine::ReceiveSnapshot() {
-  return store_->Receive(std::bind_front(&UserMachine::Activate, this));
+  return storage_->snapshots->Receive(std::bind_front(&UserMachine::Activate, this));
 }
 
-// The replica treats the snapshot as applied at once. That is safe, because later entries and
-// queries wait behind the restore on the apply executor.
+// The replica treats the snapshot as applied at once, so that this member votes and replicates
+// during a long Restore. All that depends on the user's state waits for IsCurrent.
 void UserMachine::Activate(const SnapshotFile::Shared& snapshot) {
-  threads_.apply->Post([this, snapshot] {
-    if (const absl::Status status = snapshot->Restore(*user_); !status.ok())
-      Fatal(MessageOf(status));
-    applied_ = snapshot->header();
-    applied_index_ = snapshot->index().value();
-  });
-  installed_ = snapshot->index();
+  {
+    const std::lock_guard lock(mutex_);
+    if (!SEEDED_BUG(kSupersededEntriesKept)) queue_.clear();
+    to_restore_ = snapshot;
+    Schedule();
+  }
+  current_from_ = installed_ = snapshot->index();
   SetSnapshot(snapshot);
   table_ = snapshot->header().table;
   observer_->OnTableChanged();
@@ -140,7 +193,7 @@ void UserMachine::Activate(const SnapshotFile::Shared& snapshot) {
 
 void UserMachine::SetSnapshot(const SnapshotFile::Shared& snapshot) {
   // Closing a large file that has no name any more may block.
-  threads_.background->Post([old = std::exchange(snapshot_, snapshot)] {});
+  host_.background->Post([old = std::exchange(snapshot_, snapshot)] {});
 }
 
 }  // namespace conclave::raft::library

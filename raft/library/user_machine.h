@@ -1,34 +1,28 @@
-// Adapts the user's StateMachine to the interface that a Replica drives. Commands are applied on
-// the apply executor, and a flush saves a snapshot file. Called on the main event loop. It must
-// outlive the tasks of all three executors.
+// Adapts the user's StateMachine to the interface that a Replica drives. The apply executor works
+// through a queue of entries in short batches, so that queries and callbacks run in between. Called
+// on the main event loop, except where noted. It must outlive the tasks of all executors.
 #pragma once
 
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
-#include <functional>
+#include <deque>
+#include <map>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
 
-#include "base/executor.h"
 #include "conclave/raft.h"
+#include "raft/library/host.h"
 #include "raft/library/member_table.h"
-#include "raft/library/snapshot_store.h"
+#include "raft/library/storage.h"
 #include "raft/replica/state_machine.h"
 
 namespace conclave::raft::library {
-
-// None of the executors is owned. All but `main` may block.
-struct Threads {
-  Executor* main = nullptr;
-  Executor* apply = nullptr;       // runs all code of the user
-  Executor* background = nullptr;  // snapshot files
-  Executor* names = nullptr;       // resolves host names
-};
 
 class UserMachine : public server::StateMachine {
  public:
@@ -41,23 +35,42 @@ class UserMachine : public server::StateMachine {
     virtual void OnTableChanged() = 0;
     // Reports applied entries, after their results.
     virtual void OnApplied(const Entry& last, size_t bytes) = 0;
-    virtual void OnSnapshotFailed(const absl::Status& why) = 0;
+    // Reports that the user's Restore has finished with another member's snapshot.
+    virtual void OnRestored(LogIndex index) = 0;
+    // Reports that the current snapshot cannot be sent.
+    virtual void OnSnapshotCorrupt() = 0;
   };
 
-  // `user` has the state of `snapshot`. Nothing is owned.
-  UserMachine(NodeId member, const Threads& threads, raft::StateMachine* user, SnapshotStore* store,
-              SnapshotFile::Shared snapshot);
+  // Takes the snapshot of `storage`, whose state `user` has. Nothing else is owned.
+  UserMachine(const Host& host, raft::StateMachine* user, Storage* storage, Observer* observer);
 
-  void SetObserver(Observer* observer) { observer_ = observer; }
   // Returns the table as of the last applied entry.
   const MemberTable& table() const { return table_; }
   // Returns the last entry that the user's state contains.
   uint64_t applied_index() const { return applied_index_; }
+  // Returns the number of entries that wait for the apply executor.
+  size_t queued() const;
+  // Returns false while the user's state lacks an installed snapshot, or entries that it had before
+  // the restart.
+  bool IsCurrent() const { return reported_ >= current_from_; }
+  // Runs `task` once the user's state has all that it now lacks for IsCurrent.
+  void WhenCurrent(Task task);
+  // Drops the queued work, for a member that stops.
+  void Cancel();
+
+  // The newest durable snapshot.
+  const SnapshotFile& snapshot() const { return *snapshot_; }
+  void SetSnapshot(const SnapshotFile::Shared& snapshot);
+
+  // The user's state and its position. Only for the apply executor.
+  const raft::StateMachine& user() const { return *user_; }
+  const SnapshotHeader& applied() const { return applied_; }
 
   absl::Status Check(std::string_view command) const override;
   bool IsControl(std::string_view command) const override;
   void Apply(std::vector<Entry> entries) override;
-  Work Flush() override;
+  // The replica's limits are infinite, because SnapshotSaver decides when to save.
+  Work Flush() override { return nullptr; }
   server::StatePosition SnapshotPosition() const override { return snapshot_->header().position; }
   std::unique_ptr<server::OutgoingSnapshot> ReadSnapshot() override;
   std::unique_ptr<server::IncomingSnapshot> ReceiveSnapshot() override;
@@ -71,22 +84,36 @@ class UserMachine : public server::StateMachine {
   };
 
   // On the apply executor.
+  void RunQueue();
+  void Restore(SnapshotFile& snapshot);
+  void ApplyBatch();
+  // Moves the next entry to `entry`. Returns false if there is none, or a snapshot comes first.
+  bool TakeEntry(Entry& entry);
   void ApplyEntry(const Entry& entry, Batch& batch);
 
+  // Posts RunQueue if it has work and is not posted. Requires mutex_.
+  void Schedule();
   void OnApplied(Batch batch);
+  void OnReached(LogIndex index);
   void Activate(const SnapshotFile::Shared& snapshot);
-  void SetSnapshot(const SnapshotFile::Shared& snapshot);
 
-  const NodeId member_;
-  const Threads threads_;
+  const Host& host_;
   raft::StateMachine* const user_;
-  SnapshotStore* const store_;
-  Observer* observer_ = nullptr;
-  SnapshotFile::Shared snapshot_;  // the newest durable one
+  Storage* const storage_;
+  Observer* const observer_;
+  SnapshotFile::Shared snapshot_;
   MemberTable table_;
-  LogIndex installed_;      // of the last snapshot from another member
-  SnapshotHeader applied_;  // belongs to the apply executor
+  LogIndex installed_;  // of the last snapshot from another member
+  LogIndex reported_;   // by the apply executor
+  LogIndex current_from_;
+  std::multimap<LogIndex, Task> waiting_;  // by the entry that they need
+  SnapshotHeader applied_;                 // belongs to the apply executor
   std::atomic<uint64_t> applied_index_;
+
+  mutable std::mutex mutex_;  // guards the rest
+  SnapshotFile::Shared to_restore_;
+  std::deque<Entry> queue_;  // follows to_restore_; bounded by the replica's flow control
+  bool scheduled_ = false;
 };
 
 }  // namespace conclave::raft::library

@@ -38,6 +38,8 @@ class LogKeeper {
   void FlushSoon();
   // The state is another one, which is durable as of `index`.
   void OnInstalled(raft::LogIndex index);
+  // Compacts the log after the state has become durable up to `index`, by a flush or otherwise.
+  void OnDurable(raft::LogIndex index);
 
   // The log after `index` is kept until the next call; nothing lets it go again. The limits start
   // no flush while the state is durable up to `index`.
@@ -50,7 +52,6 @@ class LogKeeper {
 
  private:
   void StartFlush(raft::LogIndex index);
-  void OnDurable(raft::LogIndex index);
 
   const LogKeeperOptions options_;
   Executor* const lane_;

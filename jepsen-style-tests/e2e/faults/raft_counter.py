@@ -1,7 +1,7 @@
 """Runs the example of conclave::raft as three processes under load, and kills them with SIGKILL.
 
-It kills the leader, keeps a member down until it needs a snapshot, and kills all three at once. The history of additions and reads
-must be linearizable, and every member must end with the same value.
+It kills the leader, keeps a member down until it needs a snapshot, kills all three at once, and leaves one without file descriptors.
+The history of additions and reads must be linearizable, and every member must end with the same value.
 """
 
 import argparse
@@ -9,6 +9,7 @@ import contextlib
 import dataclasses
 import itertools
 import random
+import resource
 import subprocess
 import tempfile
 import threading
@@ -35,6 +36,7 @@ class Counter:
     def __init__(self, arguments: list[str]):
         self._arguments = arguments
         self._lock = threading.Lock()
+        subprocess.run([arguments[0], "create", *arguments[1:]], check=True)
         self.start()
 
     def start(self) -> None:
@@ -46,6 +48,10 @@ class Counter:
         assert self._process.poll() in (None, -9), f"{self._arguments} exited with {self._process.returncode}"
         self._process.kill()
         self._process.wait()
+
+    def limit_descriptors(self, limit: int) -> int:
+        """Sets the soft limit, and returns the previous one."""
+        return resource.prlimit(self._process.pid, resource.RLIMIT_NOFILE, (limit, resource.getrlimit(resource.RLIMIT_NOFILE)[1]))[0]
 
     def ask(self, line: str) -> str:
         """Returns the response, which is empty if the process is dead."""
@@ -118,6 +124,15 @@ def inject_faults(counters: list[Counter], history: list[Operation], choose: ran
     progress(20)
 
 
+def exhaust_descriptors(starved: Counter, other: Counter) -> None:
+    """Fills more than two WAL segments while one member cannot open files."""
+    limit = starved.limit_descriptors(0)
+    for _ in range(40):
+        wait_for("a large command", lambda: other.ask("add " + "x" * 2**20) == "not a number")
+    assert starved.status("applied") < other.status("applied"), "the member needed no new file"
+    starved.limit_descriptors(limit)
+
+
 def add_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--rounds", type=int, default=2)
     parser.add_argument("--seed", type=int, default=1)
@@ -141,6 +156,7 @@ def main(options: argparse.Namespace) -> None:
         stop.set()
         for client in clients:
             client.join()
+        exhaust_descriptors(counters[0], counters[1])
         wait_for("equal values", lambda: len(values := {counter.ask("get") for counter in counters}) == 1 and values.pop().isdigit())
         check(history, int(counters[0].ask("get")))
     print(f"{len(history)} operations are linearizable")

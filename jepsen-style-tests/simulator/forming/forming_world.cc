@@ -21,10 +21,6 @@ constexpr Duration kHealWithin = Seconds(120);
 // How long a cluster that need not heal is watched. It covers every timeout of the autopilot.
 constexpr Duration kWatchFor = kReplaceAfter + Seconds(4);
 
-[[noreturn]] void ThrowInsteadOfExit(bool bug, std::string_view what) {
-  throw ProcessEnded{.bug = bug, .what = std::string(what)};
-}
-
 server::ServerConfig ConfigOf(const FormingOptions& options, size_t machine) {
   std::vector<std::string> join;
   for (size_t i = 0; i < options.size + options.spares; ++i) join.push_back(PeerUrlOf(i));
@@ -87,7 +83,7 @@ FormingWorld::FormingWorld(FormingOptions options)
                                                   Random(options_.seed).Stream(PeerUrlOf(i))));
     if (i >= used) machines_.back()->Retire();
   }
-  SetSimulatedEnd(&ThrowInsteadOfExit);
+  SetSimulatedEnd(&ThrowProcessEnded);
   ClientTick();
 }
 

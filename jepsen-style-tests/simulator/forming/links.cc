@@ -6,6 +6,7 @@
 
 #include "fmt/format.h"
 #include "jepsen-style-tests/simulator/forming/forming_world.h"
+#include "server/stages/etcd_errors.h"
 
 namespace conclave::sim::forming {
 namespace {
@@ -57,7 +58,10 @@ void JoinCalls::Ask(const std::string& url, const std::string& request, Done don
 }
 
 Links::Links(FormingWorld* world, size_t machine, MemberLane* lane, LinksOptions options)
-    : LinksBase(lane), world_(world), machine_(machine), options_(std::move(options)) {
+    : LinksBase(lane, server::EtcdErrors()),
+      world_(world),
+      machine_(machine),
+      options_(std::move(options)) {
   lane_->Post([this] { Tick(); });
 }
 

@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "jepsen-style-tests/simulator/runner/partition.h"
+#include "jepsen-style-tests/simulator/world/partition.h"
 
 namespace conclave::sim {
 

@@ -27,10 +27,6 @@ using ::testing::SizeIs;
 
 constexpr uint64_t kSeeds = 20;
 
-[[noreturn]] void ThrowProcessEnded(bool bug, std::string_view what) {
-  throw ProcessEnded{.bug = bug, .what = std::string(what)};
-}
-
 NemesisOptions AllFaults() {
   return {.kill = true,
           .crash = true,

@@ -36,10 +36,6 @@ constexpr Duration kSettleMax = Seconds(20);  // then it is nothing wrong: a cha
 // More events than any sane run: something goes round in circles.
 constexpr uint64_t kEventsMax = 20'000'000;
 
-[[noreturn]] void ThrowProcessEnded(bool bug, std::string_view what) {
-  throw ProcessEnded{.bug = bug, .what = std::string(what)};
-}
-
 class Run {
  public:
   Run(uint64_t seed, const RunOptions& options)

@@ -3,8 +3,6 @@
 #include <variant>
 #include <vector>
 
-#include "kvstore/errors.h"
-
 namespace conclave::sim {
 
 void LinksBase::OnCall(server::PeerMethod method, const std::string& request, Answer answer) {
@@ -17,7 +15,7 @@ uint64_t LinksBase::StartCall(raft::NodeId peer, bool connected, Duration timeou
   const uint64_t call = ++last_call_;
   calls_.emplace(call, Call{peer, std::move(answer)});
   lane_->RunAt(lane_->Now() + (connected ? timeout : Duration::zero()), [this, call, connected] {
-    FinishCall(call, connected ? kv::ErrTimeout() : kv::ErrNoLeader());
+    FinishCall(call, connected ? errors_.timeout : errors_.peer_unreachable);
   });
   return call;
 }
@@ -32,7 +30,7 @@ void LinksBase::FailCalls(raft::NodeId peer) {
   for (const auto& [number, call] : calls_) {
     if (call.peer == peer) lost.push_back(number);
   }
-  for (const uint64_t number : lost) FinishCall(number, kv::ErrNoLeader());
+  for (const uint64_t number : lost) FinishCall(number, errors_.peer_unreachable);
 }
 
 void LinksBase::PassToReceiver(raft::Message message) {

@@ -1,4 +1,4 @@
-// The part of PeerNetwork that both simulated worlds model in the same way: the receiver of Raft
+// The part of PeerNetwork that all simulated worlds model in the same way: the receiver of Raft
 // messages, the handlers of calls, and the calls that await a response. A subclass decides which
 // peers are connected, and carries the messages. One thread.
 #pragma once
@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "jepsen-style-tests/simulator/world/member_lane.h"
+#include "raft/transport/error_values.h"
 #include "raft/transport/peer_calls.h"
 #include "raft/transport/transport.h"
 
@@ -26,14 +27,14 @@ class LinksBase : public raft::Transport, public server::PeerCalls {
 
  protected:
   // `lane` must run no task after this object is destroyed.
-  explicit LinksBase(MemberLane* lane) : lane_(lane) {}
+  LinksBase(MemberLane* lane, raft::ErrorValues errors) : lane_(lane), errors_(std::move(errors)) {}
 
-  // Returns the number of a new pending call. The call fails with ErrTimeout after `timeout`, or
-  // with ErrNoLeader in a task of its own if the peer is not connected.
+  // Returns the number of a new pending call. The call times out after `timeout`, or fails with
+  // peer_unreachable in a task of its own if the peer is not connected.
   uint64_t StartCall(raft::NodeId peer, bool connected, Duration timeout, Answer answer);
   // Completes the call, unless it is already complete.
   void FinishCall(uint64_t call, absl::StatusOr<std::string> response);
-  // Fails the pending calls to `peer` with ErrNoLeader.
+  // Fails the pending calls to `peer` with peer_unreachable.
   void FailCalls(raft::NodeId peer);
 
   // Passes a message to the receiver.
@@ -51,6 +52,7 @@ class LinksBase : public raft::Transport, public server::PeerCalls {
     Answer answer;
   };
 
+  const raft::ErrorValues errors_;
   Receiver receiver_;
   std::map<server::PeerMethod, Handler> handlers_;
   std::map<uint64_t, Call> calls_;

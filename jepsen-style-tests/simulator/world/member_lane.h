@@ -8,6 +8,7 @@
 #include <deque>
 #include <memory>
 #include <string>
+#include <string_view>
 
 #include "absl/functional/any_invocable.h"
 #include "base/clock.h"
@@ -29,6 +30,11 @@ struct ProcessEnded {
   bool bug = false;  // a CHECK: our code is wrong; else the machine failed it
   std::string what;
 };
+
+// The argument of SetSimulatedEnd.
+[[noreturn]] inline void ThrowProcessEnded(bool bug, std::string_view what) {
+  throw ProcessEnded{.bug = bug, .what = std::string(what)};
+}
 
 class MemberLane : public Executor, public Clock {
  public:

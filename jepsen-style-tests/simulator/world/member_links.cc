@@ -8,11 +8,15 @@
 #include "jepsen-style-tests/simulator/world/garbled.h"
 #include "jepsen-style-tests/simulator/world/world.h"
 #include "raft/transport/codec.h"
+#include "server/stages/etcd_errors.h"
 
 namespace conclave::sim {
 
 MemberLinks::MemberLinks(World* world, raft::NodeId self, MemberLane* lane)
-    : LinksBase(lane), world_(world), self_(self), alive_(std::make_shared<MemberLinks*>(this)) {}
+    : LinksBase(lane, server::EtcdErrors()),
+      world_(world),
+      self_(self),
+      alive_(std::make_shared<MemberLinks*>(this)) {}
 
 MemberLinks::~MemberLinks() { *alive_ = nullptr; }
 

@@ -2,16 +2,20 @@
 // the log, snapshots, the network and the threads. Link conclave::raft, and see
 // docs/guides/embedding-raft.md.
 //
+//   const conclave::raft::Options options{
+//       .id = 1, .members = {{1, "a:7000"}, {2, "b:7000"}, {3, "c:7000"}}, .directory = "data",
+//       .create_if_missing = false};
+//   if (setting_up_the_cluster) return conclave::raft::Node::Create(options);
 //   Counter counter;  // a conclave::raft::StateMachine
-//   auto node = conclave::raft::Node::Start(
-//       {.id = 1, .members = {{1, "a:7000"}, {2, "b:7000"}, {3, "c:7000"}}, .directory = "data"},
-//       &counter);
+//   auto node = conclave::raft::Node::Start(options, &counter);
 //   absl::StatusOr<std::string> result = (*node)->Submit("5");
 //
-// Threads: any thread may call any function of Node. All of your code that a node calls runs on its
-// apply thread, one call at a time, so a state machine needs no lock. That code must not throw.
-// While it runs, this member keeps voting and replicating, but its commands, queries and callbacks
-// wait, even beyond their time limit. Callbacks may run before Node::Start has returned.
+// Threads: any thread may call any function of Node. A node calls your code on its apply thread,
+// one call at a time, so a state machine needs no lock. Only the view of SaveInBackground runs on
+// another thread, and only a query may throw. While your code runs on the apply thread, this member
+// keeps voting and replicating, but its commands, queries and callbacks wait, even beyond their
+// time limit. Callbacks may run before Node::Start has returned. The node's threads block all
+// signals except those of crashes and profilers, and a process that you start there inherits that.
 //
 // A node exits the process with status 1 and a message on standard error if it cannot continue
 // safely, such as when it cannot write its log, install a snapshot or read a committed entry.
@@ -55,9 +59,19 @@ class StateMachine {
   // Replaces the whole state with one that Save wrote, on this member or another. An error fails
   // Node::Start, and exits the process later on.
   virtual absl::Status Restore(std::istream& in) = 0;
+
+  // Optionally returns a view of the present state: a function that writes what Save would write
+  // now. The node then calls it instead of Save, and destroys it, on another thread while commands
+  // continue. So it must own its data, or share only data that Apply and Restore do not change.
+  // At most one view exists at a time.
+  virtual std::function<absl::Status(std::ostream& out)> SaveInBackground() const {
+    return nullptr;
+  }
 };
 
 struct Options {
+  class Security;
+
   // This member's ID: not 0, and never reused after a member has lost its data or was removed.
   uint64_t id = 0;
   // The "host:port" of each member, including this one. The members of a new cluster must all have
@@ -77,7 +91,8 @@ struct Options {
   // The time limit of each request, and of joining.
   std::chrono::milliseconds request_timeout{7000};
   // The node saves a snapshot and compacts its log after this many entries, or after this many
-  // bytes of them. It keeps the log in memory too.
+  // bytes of them. Members with higher IDs save up to a third earlier, so that they do not all save
+  // at once. The node keeps the log in memory too.
   uint64_t snapshot_every = 10'000;
   uint64_t snapshot_every_bytes = 64 << 20;
 
@@ -86,6 +101,19 @@ struct Options {
   std::function<void(uint64_t leader, uint64_t term)> on_leader_change = nullptr;
   // Receives lines about connections, elections and snapshots. They show IDs in hexadecimal.
   std::function<void(std::string_view line)> log = nullptr;
+
+  // Set this to false, and call Node::Create once. If it is true, Start calls Create for an empty
+  // directory, so members that have lost their data can found a second cluster while the others are
+  // unreachable. They stop serving for good when a member with their earlier data connects.
+  bool create_if_missing = true;
+  // Postpones a snapshot until the log since the last one has also reached this percentage of that
+  // snapshot's size, so that the cost per command does not grow with the state. At most 10,000.
+  uint64_t snapshot_log_percent = 0;
+  // Runs when this member leads `term`, and has applied all commands of earlier leaders.
+  // on_leader_change reports the end of its leadership.
+  std::function<void(uint64_t term)> on_leader_ready = nullptr;
+  // Encrypts and authenticates all connections. <conclave/raft_tls.h> provides the value.
+  std::shared_ptr<const Security> security = nullptr;
 };
 
 // One member's view of the cluster, which may be outdated.
@@ -93,7 +121,7 @@ struct NodeStatus {
   struct Member {
     uint64_t id = 0;
     std::string address;
-    bool voter = false;  // false until a new member has caught up
+    bool voter = false;  // false for a learner, and until a new member has caught up
   };
 
   uint64_t leader = 0;  // 0 if none is known
@@ -101,7 +129,7 @@ struct NodeStatus {
   uint64_t commit_index = 0;
   uint64_t applied_index = 0;
   uint64_t snapshot_index = 0;
-  uint64_t snapshots_installed = 0;  // received from other members since the start
+  uint64_t snapshots_installed = 0;  // received and restored since the start
   bool removed = false;              // this member was removed from the cluster
   std::vector<Member> members;       // sorted by ID
 };
@@ -110,20 +138,42 @@ struct NodeStatus {
 // for a leader. They can fail with these errors:
 //   Unavailable         no leader accepted the command in time; it had no effect
 //   ResourceExhausted   too many requests are pending; it had no effect
-//   FailedPrecondition  this member was removed, or the apply thread made a call that blocks
+//   FailedPrecondition  this member was removed or has lost its data, or the apply thread made a
+//                       call that blocks
 //   DeadlineExceeded    no result arrived in time; it may still take effect
 //   Cancelled           the node was stopped; it may still take effect
 class Node {
  public:
   static constexpr size_t kCommandBytesMax = 8 << 20;
 
+  // How far a member has replicated the log.
+  struct Progress {
+    uint64_t id = 0;
+    bool learner = false;    // it stays without a vote until PromoteLearner
+    bool connected = false;  // this member can send to it, or is that member
+    // The last entry on its disk. A member knows its own, and the leader all. Otherwise 0.
+    uint64_t match_index = 0;
+    bool needs_snapshot = false;  // the leader's log no longer has the entries that it lacks
+  };
+
+  // Writes the directory of one founder of a new cluster. Call it once for each of `members`, as a
+  // step of the installation. It listens for 2 s, in case a running cluster dials this member.
+  // Returns AlreadyExists if the directory has data, and otherwise the errors of Start.
+  static absl::Status Create(Options options);
+
+  // Makes this stopped member the only one of its cluster, after the majority is lost for good. It
+  // keeps all commands in its log, and those that only other members had are lost. The directory
+  // may also hold just a copy of any member's file `snapshot`. Returns the last index that it kept,
+  // NotFound if there is no data, and FailedPrecondition while another member runs.
+  static absl::StatusOr<uint64_t> Recover(Options options);
+
   // Restores the latest snapshot into `machine`, which must be in its initial state and outlive the
   // node, and starts the member. Does not wait for a leader. Errors:
   //   InvalidArgument     an option is invalid
   //   FailedPrecondition  the directory is in use or belongs to another member; or it is empty, and
-  //                       the cluster does not expect a new member with this ID and address
+  //                       this member may neither found a cluster nor join one
   //   Unavailable         the address cannot be listened on, or no member answered a join
-  //   DataLoss            the directory is corrupt or incomplete
+  //   DataLoss            the directory is corrupt or incomplete, or belongs to a second cluster
   static absl::StatusOr<std::unique_ptr<Node>> Start(Options options, StateMachine* machine);
 
   // Calls Stop.
@@ -143,13 +193,24 @@ class Node {
 
   // Runs `query` on the apply thread once the state contains every command that was acknowledged
   // before this call, on any member. Blocks until it has run. After an error it does not run.
+  // Rethrows an exception of `query`.
   absl::Status Read(const std::function<void()>& query);
-  // Like Read, but on the present state, which may be outdated. It needs no leader.
+  // Like Read, but on the present state, which may be outdated. It needs no leader. After a
+  // restart it waits until this member has the state that it had before.
   absl::Status ReadStale(const std::function<void()>& query);
+
+  // Saves the state that ReadStale would see to the file `snapshot` in the directory, and compacts
+  // the log. Blocks without a time limit. Returns the index, or the error of Save or of the disk.
+  absl::StatusOr<uint64_t> Snapshot();
 
   // Adds a member, which you then start with Options::join. It becomes a voter when it has caught
   // up. Returns AlreadyExists if the ID is or was in use, or another member has the address.
   absl::Status AddMember(uint64_t id, const std::string& address);
+  // Like AddMember, for a member that serves requests but does not vote. Returns
+  // FailedPrecondition if a member runs release 0.4.0, which has no learners.
+  absl::Status AddLearner(uint64_t id, const std::string& address);
+  // Lets a learner become a voter when it has caught up. Returns NotFound if `id` is no learner.
+  absl::Status PromoteLearner(uint64_t id);
   // Removes another member for good. Returns NotFound if there is no such member, InvalidArgument
   // for this member's own ID, and FailedPrecondition if the remaining members would have no
   // majority.
@@ -160,6 +221,8 @@ class Node {
 
   // Returns this member's view, which is empty after Stop. The apply thread may call it too.
   NodeStatus status() const;
+  // Like status, for the progress of each member, sorted by ID.
+  std::vector<Progress> progress() const;
 
   // Hands over leadership, which takes at most one election timeout, cancels pending requests and
   // releases the directory. None of your code is called afterwards. Not on the apply thread.

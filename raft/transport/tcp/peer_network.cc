@@ -353,7 +353,7 @@ Verdict PeerNetwork::Judge(const Hello& hello) {
                   .kind = VerdictKind::kRefused,
                   .refusal = ReasonToRefuse(hello, options_.cluster_id, options_.id)};
   const bool same_cluster = hello.cluster_id == options_.cluster_id;
-  if (!same_cluster && !hello.guest()) options_.foreign_member(UrlsOf(hello));
+  if (!same_cluster && !hello.guest()) options_.foreign_member(hello);
   if (const auto peer = peers_.find(hello.from);
       peer != peers_.end() && verdict.refusal.empty() && !hello.guest()) {
     const PeerSession* const open = peer->second.session;

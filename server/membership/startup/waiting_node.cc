@@ -100,7 +100,9 @@ class WaitingPorts {
     network.election_timeout = std::max(Seconds(1), Milliseconds(config.election_timeout_ms));
     network.reuse_port = config.socket_reuse_port;
     network.log = [](std::string_view line) { Log(LogLevel::kDebug, line); };
-    network.foreign_member = handlers.dialled;
+    network.foreign_member = [dialled = handlers.dialled](const Hello& hello) {
+      dialled(UrlsOf(hello));
+    };
     auto started = PeerNetwork::Start(loop, &background_, std::move(network));
     if (!started.ok()) return CannotListen("--listen-peer-urls", started.status());
     peers_ = *std::move(started);

@@ -1,4 +1,4 @@
-#include "jepsen-style-tests/simulator/runner/partition.h"
+#include "jepsen-style-tests/simulator/world/partition.h"
 
 #include <gtest/gtest.h>
 

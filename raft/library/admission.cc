@@ -1,0 +1,65 @@
+#include "raft/library/admission.h"
+
+#include <fmt/format.h>
+#include "base/coding.h"
+#include "base/text.h"
+
+namespace conclave::raft::library {
+
+namespace {
+
+constexpr int kRandomBits = 21;
+constexpr size_t kClaimBytesMax = 1024;
+
+// The IDs of release 0.4.0 are odd, and have no time.
+uint64_t CreationTime(uint64_t data_id) { return data_id % 2 == 1 ? 0 : data_id >> kRandomBits; }
+
+std::string LostData(NodeId id) {
+  return fmt::format("member {} has lost its data; remove it, and add a member with a new ID",
+                     HexId(id));
+}
+
+}  // namespace
+
+uint64_t NewDataId(int64_t wall_milliseconds, uint64_t random) {
+  return static_cast<uint64_t>(wall_milliseconds + 1) << kRandomBits |
+         (random & ((uint64_t{1} << kRandomBits) - 2));
+}
+
+std::string ClaimFor(const MemberTable& table, NodeId peer) {
+  std::string claim;
+  PutVarint(claim, table.recoveries);
+  for (const auto& [id, data_id] : table.started) {
+    if (id != peer && (!table.founders.contains(id) || claim.size() > kClaimBytesMax)) continue;
+    PutVarint(claim, id.value());
+    PutFixed64(claim, data_id);
+  }
+  return claim;
+}
+
+Admission Admit(const MemberTable& table, NodeId self, const server::Hello& hello) {
+  const std::string claim = server::ClaimOf(hello);
+  ByteReader reader(claim);
+  if (reader.Varint() < table.recoveries && !table.members.contains(hello.from)) {
+    return {fmt::format("the cluster was recovered without member {}", HexId(hello.from))};
+  }
+  Admission admission;
+  const auto differs = [&](NodeId id, uint64_t data_id) {
+    return table.started.contains(id) && table.started.at(id) != data_id;
+  };
+  if (differs(hello.from, server::InstanceOf(hello))) admission.rejection = LostData(hello.from);
+  while (reader.ok() && reader.remaining() > 0) {
+    const NodeId id(reader.Varint());
+    const uint64_t data_id = reader.Fixed64();
+    // In another cluster, equal IDs mean the same member only if it is dialled at this address.
+    const bool same_member =
+        hello.cluster_id == table.ClusterId() || (id == self && hello.to == self);
+    if (!reader.ok() || !same_member || !differs(id, data_id)) continue;
+    // Both sides reject each other. The clock decides only which of them also stops.
+    admission = {LostData(id), CreationTime(data_id) < CreationTime(table.started.at(id))};
+    if (admission.proves_loss) break;
+  }
+  return admission;
+}
+
+}  // namespace conclave::raft::library

@@ -1,0 +1,67 @@
+#include "raft/library/recovery.h"
+
+#include <fmt/format.h>
+#include <algorithm>
+#include "raft/library/first_start.h"
+
+namespace conclave::raft::library {
+
+namespace {
+
+// Uncommitted entries count too, because the lost majority may have acknowledged them.
+MemberTable TableAtEndOfLog(const Storage& storage) {
+  MemberTable table = storage.snapshot->header().table;
+  for (const Entry& entry : storage.recovered.entries) {
+    const absl::StatusOr<Envelope> command = EnvelopeOf(entry);
+    if (command.ok() && entry.index > storage.snapshot->index()) table.Apply(*command);
+  }
+  return table;
+}
+
+AppendTask RecoveryTask(const RecoveredState& log, const Envelope& command) {
+  const Term term = std::max(log.hard_state.term, log.snapshot_term).Next();
+  const Configuration alone{.voters = {command.subject}, .outgoing = {}, .learners = {}};
+  AppendTask task;
+  task.hard_state = HardState{term, command.subject};
+  if (log.reset_log)
+    task.reset = LogStart{log.snapshot_index, log.snapshot_term, log.configuration};
+  task.entries = {{term, log.snapshot_index.Next() + log.entries.size(), EntryKind::kConfiguration,
+                   Bytes::Copy(EncodeConfigurationEntry(alone, EncodeEnvelope(command).view()))}};
+  return task;
+}
+
+}  // namespace
+
+absl::StatusOr<uint64_t> RecoverCluster(const Host& host, Storage& storage) {
+  if (absl::Status status = storage.Open(host, Storage::Purpose::kRecover); !status.ok())
+    return status;
+  const Options& options = *host.options;
+  const NodeId self(options.id);
+  MemberTable table = TableAtEndOfLog(storage);
+  if (table.removed.contains(self)) {
+    return absl::FailedPreconditionError(
+        fmt::format("cannot recover member {}: it was removed; recover another member, or a copy "
+                    "of this snapshot under a new ID",
+                    options.id));
+  }
+  for (const auto& [address, theirs] : AskMembers(host, AddressesOf(options, table))) {
+    if (!theirs.ok() || theirs->founders != table.founders) continue;
+    return absl::FailedPreconditionError(
+        fmt::format("cannot recover member {}: the member at {} is running; stop all members first",
+                    options.id, address));
+  }
+  const AppendTask task = RecoveryTask(storage.recovered, {.kind = Envelope::Kind::kRecover,
+                                                           .request_id = table.recoveries + 1,
+                                                           .subject = self,
+                                                           .body = options.members.at(options.id)});
+  bool durable = false;
+  storage.wal->Append(task, [&durable] { durable = true; });
+  while (!durable) host.run_main();
+  storage.MarkApplied(task.entries.back());
+  table.started.try_emplace(self, storage.data_id);
+  if (absl::Status status = Storage::WriteDataId(host, table.started.at(self)); !status.ok())
+    return status;
+  return task.entries.back().index.Prev().value();
+}
+
+}  // namespace conclave::raft::library

@@ -1,0 +1,103 @@
+#include "raft/library/snapshot_saver.h"
+
+#include <iterator>
+#include <utility>
+
+namespace conclave::raft::library {
+
+SnapshotSaver::SnapshotSaver(const Host& host, UserMachine* machine, SnapshotStore* store,
+                             std::function<void(const Result&)> finished)
+    : host_(host), machine_(machine), store_(store), finished_(std::move(finished)) {
+  OnRestored(machine_->snapshot().index());
+}
+
+void SnapshotSaver::OnApplied(LogIndex index, size_t bytes) {
+  applied_ = index;
+  bytes_ += bytes;
+  StartIfWanted();
+}
+
+void SnapshotSaver::OnRestored(LogIndex index) {
+  applied_ = counted_from_ = index;
+  bytes_ = 0;
+}
+
+void SnapshotSaver::Save(Reply<Result> reply) {
+  waiting_.push_back(std::move(reply));
+  StartIfWanted();
+}
+
+// Each member has a period of its own. Unlike an offset, that survives restarts and a growing
+// state.
+bool SnapshotSaver::IsDue() const {
+  const Options& options = *host_.options;
+  const Addresses& members = machine_->table().members;
+  const uint64_t rank = std::distance(members.begin(), members.lower_bound(NodeId(options.id)));
+  const auto reached = [&](uint64_t amount, uint64_t limit) {
+    return amount >= limit - limit / (3 * members.size()) * rank;
+  };
+  return (reached(applied_ - counted_from_, options.snapshot_every) ||
+          reached(bytes_, options.snapshot_every_bytes)) &&
+         reached(bytes_, machine_->snapshot().size() * options.snapshot_log_percent / 100);
+}
+
+void SnapshotSaver::StartIfWanted() {
+  if (job_ != nullptr || (waiting_.empty() && !IsDue())) return;
+  counted_from_ = applied_;
+  bytes_ = 0;
+  job_ = std::make_unique<Job>();
+  job_->replies.swap(waiting_);
+  RunStep(0);
+}
+
+// Each step returns to the main event loop, so no further step begins once that has stopped.
+void SnapshotSaver::RunStep(size_t step) {
+  const std::pair<Executor*, void (SnapshotSaver::*)()> steps[] = {
+      {host_.save, &SnapshotSaver::CreateFile},
+      {host_.apply, &SnapshotSaver::CaptureState},
+      {host_.save, &SnapshotSaver::WriteFile},
+      {host_.background, &SnapshotSaver::Commit}};
+  if (step == std::size(steps)) return Finish();
+  steps[step].first->Post([this, step, work = steps[step].second] {
+    if (cancelled_) return;
+    (this->*work)();
+    host_.main->Post([this, step] { RunStep(step + 1); });
+  });
+}
+
+// This may wait for a file descriptor, which the apply executor must not.
+void SnapshotSaver::CreateFile() {
+  job_->file = store_->BeginSave();
+  job_->written = job_->file.status();
+}
+
+void SnapshotSaver::CaptureState() {
+  if (!job_->file.ok()) return;
+  job_->header = machine_->applied();
+  job_->view = machine_->user().SaveInBackground();
+  if (job_->view) return;
+  const auto save = [this](std::ostream& out) { return machine_->user().Save(out); };
+  job_->written = SnapshotFile::Write(**job_->file, job_->header, save, cancelled_);
+}
+
+void SnapshotSaver::WriteFile() {
+  if (const StateWriter view = std::exchange(job_->view, nullptr)) {
+    job_->written = SnapshotFile::Write(**job_->file, job_->header, view, cancelled_);
+  }
+  job_->file = std::unique_ptr<File>();
+  job_->saved = store_->FinishSave(job_->written);
+}
+
+void SnapshotSaver::Commit() { job_->saved = store_->Commit(job_->saved); }
+
+void SnapshotSaver::Finish() {
+  const std::unique_ptr<Job> job = std::move(job_);
+  if (job->saved.ok()) machine_->SetSnapshot(*job->saved);
+  const Result result =
+      job->saved.ok() ? Result((*job->saved)->index().value()) : job->saved.status();
+  finished_(result);
+  for (Reply<Result>& reply : job->replies) reply(result);
+  StartIfWanted();
+}
+
+}  // namespace conclave::raft::library

@@ -1,0 +1,68 @@
+// Decides when a member saves a snapshot, and saves one at a time. Only the user's Save or
+// SaveInBackground occupies the apply executor. Called on the main event loop. It must outlive the
+// tasks of all executors.
+#pragma once
+
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <vector>
+#include "raft/library/host.h"
+#include "raft/library/reply.h"
+#include "raft/library/snapshot_store.h"
+#include "raft/library/user_machine.h"
+
+namespace conclave::raft::library {
+
+class SnapshotSaver {
+ public:
+  using Result = absl::StatusOr<uint64_t>;  // the snapshot's index
+
+  // Calls `finished` after each save. Nothing is owned.
+  SnapshotSaver(const Host& host, UserMachine* machine, SnapshotStore* store,
+                std::function<void(const Result&)> finished);
+
+  // Counts applied entries, and saves if they have reached the limits.
+  void OnApplied(LogIndex index, size_t bytes);
+  // Counts from a snapshot of another member.
+  void OnRestored(LogIndex index);
+  // Saves now, or after the save in progress.
+  void Save(Reply<Result> reply);
+  // Aborts the save in progress, for a member that stops.
+  void Cancel() { cancelled_ = true; }
+
+ private:
+  // The steps of a save use it in turn.
+  struct Job {
+    absl::StatusOr<std::unique_ptr<File>> file;
+    SnapshotHeader header;
+    StateWriter view;
+    absl::Status written;
+    absl::StatusOr<SnapshotFile::Shared> saved;
+    std::vector<Reply<Result>> replies;
+  };
+
+  bool IsDue() const;
+  void StartIfWanted();
+  void RunStep(size_t step);
+  void CreateFile();
+  void CaptureState();
+  void WriteFile();
+  void Commit();
+  void Finish();
+
+  const Host& host_;
+  UserMachine* const machine_;
+  SnapshotStore* const store_;
+  const std::function<void(const Result&)> finished_;
+  LogIndex applied_;
+  LogIndex counted_from_;
+  uint64_t bytes_ = 0;                  // applied after counted_from_
+  std::vector<Reply<Result>> waiting_;  // for the next save
+  std::unique_ptr<Job> job_;
+  std::atomic<bool> cancelled_ = false;
+};
+
+}  // namespace conclave::raft::library
