@@ -1,6 +1,8 @@
 #include "raft/library/admission.h"
 
 #include <fmt/format.h>
+
+#include <utility>
 #include "base/coding.h"
 #include "base/text.h"
 
@@ -28,7 +30,7 @@ uint64_t NewDataId(int64_t wall_milliseconds, uint64_t random) {
 
 std::string ClaimFor(const MemberTable& table, NodeId peer) {
   std::string claim;
-  PutVarint(claim, table.recoveries);
+  PutVarint(claim, table.recovery_id);
   for (const auto& [id, data_id] : table.started) {
     if (id != peer && (!table.founders.contains(id) || claim.size() > kClaimBytesMax)) continue;
     PutVarint(claim, id.value());
@@ -37,12 +39,16 @@ std::string ClaimFor(const MemberTable& table, NodeId peer) {
   return claim;
 }
 
+bool PredatesRecovery(MemberTable table, const server::Hello& hello) {
+  const std::string claim = server::ClaimOf(hello);
+  const uint64_t own = std::exchange(table.recovery_id, ByteReader(claim).Varint());
+  return table.recovery_id < own && table.NetworkId() == hello.cluster_id;
+}
+
 Admission Admit(const MemberTable& table, NodeId self, const server::Hello& hello) {
   const std::string claim = server::ClaimOf(hello);
   ByteReader reader(claim);
-  if (reader.Varint() < table.recoveries && !table.members.contains(hello.from)) {
-    return {fmt::format("the cluster was recovered without member {}", HexId(hello.from))};
-  }
+  reader.Varint();  // the recovery ID
   Admission admission;
   const auto differs = [&](NodeId id, uint64_t data_id) {
     return table.started.contains(id) && table.started.at(id) != data_id;
@@ -53,7 +59,7 @@ Admission Admit(const MemberTable& table, NodeId self, const server::Hello& hell
     const uint64_t data_id = reader.Fixed64();
     // In another cluster, equal IDs mean the same member only if it is dialled at this address.
     const bool same_member =
-        hello.cluster_id == table.ClusterId() || (id == self && hello.to == self);
+        hello.cluster_id == table.NetworkId() || (id == self && hello.to == self);
     if (!reader.ok() || !same_member || !differs(id, data_id)) continue;
     // Both sides reject each other. The clock decides only which of them also stops.
     admission = {LostData(id), CreationTime(data_id) < CreationTime(table.started.at(id))};

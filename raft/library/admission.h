@@ -9,11 +9,14 @@
 
 namespace conclave::raft::library {
 
-// Returns the ID of a directory that is created at this time.
+// Returns the ID of a directory or a recovery that begins at this time.
 uint64_t NewDataId(int64_t wall_milliseconds, uint64_t random);
 
 // Returns the part of `table` that a hello to `peer` carries.
 std::string ClaimFor(const MemberTable& table, NodeId peer);
+
+// Returns true if the sender of `hello` was in this cluster before its last recovery.
+bool PredatesRecovery(MemberTable table, const server::Hello& hello);
 
 struct Admission {
   std::string rejection = {};  // empty if the caller may connect

@@ -8,14 +8,17 @@ namespace {
 
 class AdmissionTest : public ::testing::Test {
  protected:
-  // Returns how member 1 with `ours_` responds to a caller with `theirs_`.
-  std::string Response(uint64_t from = 3, uint64_t to = 1) const {
-    const Admission admission =
-        Admit(ours_, NodeId(1),
-              {.cluster_id = theirs_.ClusterId(),
-               .from = NodeId(from),
-               .to = NodeId(to),
-               .urls = server::EncodeHelloUrls({"c:1"}, early_, ClaimFor(theirs_, NodeId(to)))});
+  // Returns the hello of member 3, which has `theirs_`.
+  server::Hello HelloTo(uint64_t to) const {
+    return {.cluster_id = theirs_.NetworkId(),
+            .from = NodeId(3),
+            .to = NodeId(to),
+            .urls = server::EncodeHelloUrls({"c:1"}, early_, ClaimFor(theirs_, NodeId(to)))};
+  }
+
+  // Returns how member 1, which has `ours_`, responds to it.
+  std::string Response(uint64_t to = 1) const {
+    const Admission admission = Admit(ours_, NodeId(1), HelloTo(to));
     return admission.proves_loss ? "stops" : admission.rejection.empty() ? "accepts" : "rejects";
   }
 
@@ -42,15 +45,17 @@ TEST_F(AdmissionTest, AnotherClusterProvesALossOnlyOfTheMemberThatItDials) {
   theirs_.founders.erase(NodeId(3));
   ours_.started = {{NodeId(1), late_}, {NodeId(2), late_}};
   theirs_.started = {{NodeId(1), early_}, {NodeId(2), early_}};
-  EXPECT_NE(Response(3, 2), "stops");
-  EXPECT_EQ(Response(3, 1), "stops");
+  EXPECT_NE(Response(2), "stops");
+  EXPECT_EQ(Response(1), "stops");
 }
 
-TEST_F(AdmissionTest, RejectsAnUnknownMemberFromBeforeARecovery) {
-  ours_.recoveries = 1;
-  EXPECT_EQ(Response(4), "rejects");
-  theirs_.recoveries = 1;
-  EXPECT_EQ(Response(4), "accepts");
+TEST_F(AdmissionTest, RecoveryReplacesOnlyEarlierMembersOfTheSameCluster) {
+  ours_.recovery_id = early_;
+  EXPECT_TRUE(PredatesRecovery(ours_, HelloTo(1)));
+  theirs_.recovery_id = late_;
+  EXPECT_FALSE(PredatesRecovery(ours_, HelloTo(1)));
+  theirs_ = MemberTable::Of({{NodeId(3), "c:1"}});
+  EXPECT_FALSE(PredatesRecovery(ours_, HelloTo(1)));
 }
 
 }  // namespace

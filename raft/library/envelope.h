@@ -22,8 +22,8 @@ struct Envelope {
     kRemove = 5,
     kAddLearner = 6,  // like kAdd, for a member that is not promoted
     kAllowVote = 7,   // the subject is a learner that may now be promoted
-    // The subject becomes the only member, at the address in the body. The request ID counts the
-    // cluster's recoveries.
+    // The subject becomes the only member, at the address in the body. The request ID is the
+    // new MemberTable::recovery_id.
     kRecover = 8,
   };
 

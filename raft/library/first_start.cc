@@ -32,8 +32,9 @@ class Survey {
     server::PeerNetworkOptions network;
     network.id = NodeId(host_.options->id);
     network.foreign_member = [this, self = network.id](const server::Hello& hello) {
-      if (hello.to != self || asked_.size() >= kCallersMax) return;
+      if (hello.to != self || asked_.size() >= kCallersMax) return false;
       for (const std::string& url : server::UrlsOf(hello)) Ask(url.substr(url.rfind('/') + 1));
+      return false;
     };
     listen_until_ += kRedialPeriods * network.redial_max;
     return host_.network->Listen(std::move(network));
@@ -74,7 +75,7 @@ bool Expects(const absl::StatusOr<MemberTable>& table, const Options& options) {
   return self != table->members.end() && self->second == options.members.at(options.id);
 }
 
-absl::StatusOr<Addresses> FoundersFrom(const Replies& replies, const Options& options) {
+absl::StatusOr<MemberTable> ClusterFrom(const Replies& replies, const Options& options) {
   const NodeId self(options.id);
   for (const auto& [address, table] : replies) {
     if (!table.ok() || !(table->started.contains(self) || table->removed.contains(self))) continue;
@@ -85,7 +86,7 @@ absl::StatusOr<Addresses> FoundersFrom(const Replies& replies, const Options& op
         table->removed.contains(self) ? "was removed;" : "has run before; remove it,"));
   }
   for (const auto& [address, table] : replies) {
-    if (Expects(table, options)) return table->founders;
+    if (Expects(table, options)) return table;
   }
   std::string failures;
   for (const auto& [address, table] : replies) {
@@ -97,7 +98,7 @@ absl::StatusOr<Addresses> FoundersFrom(const Replies& replies, const Options& op
     }
     failures += fmt::format("; {}: {}", address, MessageOf(table.status()));
   }
-  if (!options.join) return AddressesOf(options);
+  if (!options.join) return MemberTable::Of(AddressesOf(options));
   return absl::UnavailableError(fmt::format("cannot join: no member has answered{}", failures));
 }
 
@@ -121,7 +122,7 @@ Replies AskMembers(const Host& host, const Addresses& members) {
   return Survey(host, members).Finish([](const Replies&) { return true; });
 }
 
-absl::StatusOr<Addresses> FindFounders(const Host& host, bool may_found) {
+absl::StatusOr<MemberTable> FindCluster(const Host& host, bool may_found) {
   const Options& options = *host.options;
   if (!may_found && !options.join) return NotCreated(options);
   Survey survey(host, AddressesOf(options));
@@ -132,11 +133,11 @@ absl::StatusOr<Addresses> FindFounders(const Host& host, bool may_found) {
   const auto expects = [&](const auto& reply) { return Expects(reply.second, options); };
   const Replies replies = survey.Finish(
       [&](const Replies& so_far) { return !options.join || std::ranges::any_of(so_far, expects); });
-  absl::StatusOr<Addresses> founders = FoundersFrom(replies, options);
+  absl::StatusOr<MemberTable> table = ClusterFrom(replies, options);
   // A founder may have voted before any member recorded its start.
-  if (founders.ok() && founders->contains(NodeId(options.id)) && !may_found)
+  if (table.ok() && table->founders.contains(NodeId(options.id)) && !may_found)
     return NotCreated(options);
-  return founders;
+  return table;
 }
 
 }  // namespace conclave::raft::library

@@ -18,9 +18,9 @@ Addresses AddressesOf(const Options& options, const MemberTable& table = {});
 // Asks the other `members` for their tables, until all have answered or failed.
 Replies AskMembers(const Host& host, const Addresses& members);
 
-// Returns the founders of this member's cluster, which include it only if `may_found`. Returns
+// Returns the table of this member's cluster, of which it is a founder only if `may_found`. Returns
 // FailedPrecondition if the cluster does not expect this member, and Unavailable if it cannot
 // listen, or no member answers a join.
-absl::StatusOr<Addresses> FindFounders(const Host& host, bool may_found);
+absl::StatusOr<MemberTable> FindCluster(const Host& host, bool may_found);
 
 }  // namespace conclave::raft::library

@@ -24,7 +24,8 @@ class Network {
 
   // Accepts connections at this member's address. Returns Unavailable if it cannot.
   virtual absl::Status Listen(server::PeerNetworkOptions options) = 0;
-  // Keeps asking the member at `address` for its encoded table.
+  // Keeps asking the member at `address` for its encoded table. The error is Unavailable if
+  // nothing accepts connections there.
   virtual void Ask(const std::string& address, Answered answered) = 0;
   // Stops listening and asking.
   virtual void Close() = 0;

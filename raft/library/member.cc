@@ -43,8 +43,9 @@ Member::Member(const Host& host, Storage* storage, StateMachine* user)
       saver_(host, &machine_, storage->snapshots.get(), std::bind_front(&Member::OnSaved, this)) {}
 
 absl::Status Member::Start() {
+  logged_.Add(storage_->recovered.entries);
   server::PeerNetworkOptions network;
-  network.cluster_id = machine_.table().ClusterId();
+  network.cluster_id = LoggedTable().NetworkId();
   network.id = id_;
   network.instance = storage_->data_id;
   network.seed = host_.replica.seed;
@@ -55,10 +56,14 @@ absl::Status Member::Start() {
   };
   network.removed = [this] { OnRemoved(); };
   network.claim_for = [this](NodeId peer) { return ClaimFor(LoggedTable(), peer); };
-  network.foreign_member = [this](const server::Hello& hello) { CheckCaller(hello); };
+  network.foreign_member = [this](const server::Hello& hello) {
+    if (PredatesRecovery(LoggedTable(), hello)) return !superseded_;
+    CheckCaller(hello);
+    return false;
+  };
   network.check_caller = [this](const server::Hello& hello, auto done) {
-    outdated_.erase(hello.from);
-    if (server::ClaimOf(hello).empty()) outdated_.insert(hello.from);
+    upgraded_.erase(hello.from);
+    if (!server::ClaimOf(hello).empty()) upgraded_.insert(hello.from);
     done(CheckCaller(hello));
   };
   if (absl::Status status = host_.network->Listen(std::move(network)); !status.ok()) return status;
@@ -73,7 +78,6 @@ absl::Status Member::Start() {
                                      .peers = &host_.network->calls(),
                                      .machine = &machine_,
                                      .owner = this};
-  logged_.Add(storage_->recovered.entries);
   replica_ = std::make_unique<server::Replica>(ReplicaOptionsOf(host_), parts,
                                                std::move(storage_->recovered));
   OnTableChanged();
@@ -120,27 +124,31 @@ void Member::Snapshot(Reply<SnapshotSaver::Result> reply) {
 }
 
 void Member::Add(NodeId id, const std::string& address, bool learner, Reply<Result> reply) {
-  AwaitRead([this, id, address, learner,
-             reply = std::move(reply)](const absl::Status& status) mutable {
-    if (!status.ok()) return reply(status);
-    if (machine_.table().removed.contains(id)) {
-      return reply(absl::AlreadyExistsError(
-          fmt::format("member {} was removed, and its ID cannot be used again", id.value())));
-    }
-    for (const NodeStatus::Member& member : this->status().members) {
-      if (learner && outdated_.contains(NodeId(member.id))) {
-        return reply(absl::FailedPreconditionError(fmt::format(
-            "cannot add a learner: member {} runs release 0.4.0; upgrade it first", member.id)));
-      }
-      if (member.id != id.value() && member.address != address) continue;
-      return reply(absl::AlreadyExistsError(
-          fmt::format("member {} exists, at {}", member.id, member.address)));
-    }
-    Propose({.kind = learner ? Envelope::Kind::kAddLearner : Envelope::Kind::kAdd,
-             .subject = id,
-             .body = address},
-            {.changes = {{MemberChangeKind::kAddLearner, id}}}, std::move(reply));
-  });
+  AwaitRead(
+      [this, id, address, learner, reply = std::move(reply)](const absl::Status& status) mutable {
+        if (!status.ok()) return reply(status);
+        if (machine_.table().removed.contains(id)) {
+          return reply(absl::AlreadyExistsError(
+              fmt::format("member {} was removed, and its ID cannot be used again", id.value())));
+        }
+        for (const NodeStatus::Member& member : this->status().members) {
+          const NodeId peer(member.id);
+          if (learner && peer != id_ && machine_.table().started.contains(peer) &&
+              !upgraded_.contains(peer)) {
+            return reply(absl::FailedPreconditionError(
+                fmt::format("cannot add a learner: member {} has not connected, or runs release "
+                            "0.4.0; start, upgrade or remove it",
+                            member.id)));
+          }
+          if (member.id != id.value() && member.address != address) continue;
+          return reply(absl::AlreadyExistsError(
+              fmt::format("member {} exists, at {}", member.id, member.address)));
+        }
+        Propose({.kind = learner ? Envelope::Kind::kAddLearner : Envelope::Kind::kAdd,
+                 .subject = id,
+                 .body = address},
+                {.changes = {{MemberChangeKind::kAddLearner, id}}}, std::move(reply));
+      });
 }
 
 void Member::AllowVote(NodeId id, Reply<Result> reply) {
@@ -201,14 +209,15 @@ std::vector<Node::Progress> Member::progress() const {
   const CoreStatus own = core().Status();
   std::vector<Node::Progress> all;
   for (const auto& [id, address] : machine_.table().members) {
+    const auto found = std::ranges::find(own.peers, id, &PeerStatus::id);
+    const PeerStatus peer = found != own.peers.end() ? *found : PeerStatus();
+    const LogIndex match = id == id_ ? own.durable : peer.match;
     all.push_back({.id = id.value(),
                    .learner = machine_.table().learners.contains(id),
                    .connected = IsConnected(id),
-                   .match_index = id == id_ ? own.durable.value() : 0});
-    const auto peer = std::ranges::find(own.peers, id, &PeerStatus::id);
-    if (peer == own.peers.end()) continue;
-    all.back().match_index = peer->match.value();
-    all.back().needs_snapshot = peer->needs_snapshot;
+                   .match_index = match.value(),
+                   .match_term = core().LogStartAt(match).value_or(LogStart()).term.value(),
+                   .needs_snapshot = peer.needs_snapshot});
   }
   return all;
 }
@@ -311,6 +320,12 @@ void Member::SetLeader(NodeId leader) {
                               : fmt::format("member {} leads term {}", HexId(leader), term));
   if (!options_.on_leader_change) return;
   host_.apply->Post([this, leader, term] { options_.on_leader_change(leader.value(), term); });
+}
+
+MemberTable Member::LoggedTable() const {
+  MemberTable table = logged_.Extend(machine_.table());
+  table.recovery_id = std::max(table.recovery_id, storage_->recovery_id);
+  return table;
 }
 
 void Member::OnTableChanged() {

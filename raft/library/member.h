@@ -80,7 +80,8 @@ class Member : private server::ReplicaOwner, private UserMachine::Observer {
   bool IsConnected(NodeId id) const;
   // Returns true if a majority of the voters other than `id` is connected to this member.
   bool HasQuorumWithout(NodeId id) const;
-  MemberTable LoggedTable() const { return logged_.Extend(machine_.table()); }
+  // Returns the table with all that this member knows, but has not applied yet.
+  MemberTable LoggedTable() const;
 
   const Host& host_;
   const Options& options_;
@@ -96,7 +97,7 @@ class Member : private server::ReplicaOwner, private UserMachine::Observer {
   bool superseded_ = false;
   bool own_command_pending_ = false;
   uint64_t snapshots_restored_ = 0;
-  std::set<NodeId> outdated_;  // the peers that last connected with release 0.4.0
+  std::set<NodeId> upgraded_;  // the peers that last connected with a release after 0.4.0
   LogIndex commit_at_last_tick_;
   std::map<uint64_t, Reply<Result>> waiting_;  // by request ID
   std::unique_ptr<server::Replica> replica_;

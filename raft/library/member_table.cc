@@ -49,9 +49,9 @@ std::string MemberTable::Encode() const {
     PutFixed64(out, data_id);
   }
   PutIds(out, removed);
-  if (learners.empty() && recoveries == 0) return out;  // which release 0.4.0 can read
+  if (learners.empty() && recovery_id == 0) return out;  // which release 0.4.0 can read
   PutIds(out, learners);
-  PutVarint(out, recoveries);
+  PutVarint(out, recovery_id);
   return out;
 }
 
@@ -65,7 +65,7 @@ absl::StatusOr<MemberTable> MemberTable::Decode(std::string_view bytes) {
   table.removed = ReadIds(reader);
   if (reader.remaining() > 0) {
     table.learners = ReadIds(reader);
-    table.recoveries = reader.Varint();
+    table.recovery_id = reader.Varint();
   }
   if (!reader.finished() || table.founders.empty()) {
     return absl::DataLossError("malformed member table");
@@ -90,8 +90,8 @@ void MemberTable::Apply(const Envelope& command) {
     started.try_emplace(command.proposer, ByteReader(command.body).Fixed64());
   } else if (command.kind == kRemove) {
     remove(command.subject);
-  } else if (command.kind == kRecover && command.request_id > recoveries) {
-    recoveries = command.request_id;
+  } else if (command.kind == kRecover && command.request_id > recovery_id) {
+    recovery_id = command.request_id;
     for (const auto& [id, address] : Addresses(members)) {
       if (id != command.subject) remove(id);
     }

@@ -27,6 +27,8 @@ struct MemberTable {
   void Apply(const Envelope& command);
   // Returns a checksum of the founders, so that members with different lists reject each other.
   uint64_t ClusterId() const;
+  // Returns the cluster ID of hellos, which each recovery changes.
+  uint64_t NetworkId() const { return ClusterId() + recovery_id; }
 
   friend bool operator==(const MemberTable&, const MemberTable&) = default;
 
@@ -37,7 +39,7 @@ struct MemberTable {
   std::map<NodeId, uint64_t> started;
   std::set<NodeId> removed;
   std::set<NodeId> learners = {};  // the members that are not promoted
-  uint64_t recoveries = 0;
+  uint64_t recovery_id = 0;        // of the last recovery; unique, and greater than those before
 };
 
 }  // namespace conclave::raft::library

@@ -305,6 +305,7 @@ TEST_F(RaftNodeTest, LearnerServesWithoutAVoteUntilItIsPromoted) {
   Append(2, 30);
   EXPECT_TRUE(Eventually([&] { return node(1).progress().at(1).match_index > 30; }));
   EXPECT_TRUE(node(1).progress().at(1).learner && node(1).progress().at(1).connected);
+  EXPECT_EQ(node(2).progress().at(1).match_term, node(1).status().term);
   EXPECT_FALSE(IsVoter(2));
   EXPECT_TRUE(absl::IsNotFound(node(2).PromoteLearner(1)));
   ASSERT_EQ(node(2).PromoteLearner(2), absl::OkStatus());
@@ -315,8 +316,10 @@ TEST_F(RaftNodeTest, RecoversFromASurvivorAndFromABackup) {
   StartCluster(3);
   Append(1, 2);
   const uint64_t saved = node(1).Snapshot().value();
-  std::filesystem::create_directory(OptionsOf(9).directory);
-  std::filesystem::copy(OptionsOf(1).directory + "/snapshot", OptionsOf(9).directory);
+  for (const std::string& backup : {OptionsOf(9).directory, directory_ + "/again"}) {
+    std::filesystem::create_directory(backup);
+    std::filesystem::copy(OptionsOf(1).directory + "/snapshot", backup);
+  }
   Append(1, 1, "y");
   running_.erase(1);
   EXPECT_THAT(Node::Recover(OptionsOf(1)).status().ToString(), HasSubstr("is running"));
@@ -342,6 +345,17 @@ TEST_F(RaftNodeTest, RecoversFromASurvivorAndFromABackup) {
   ASSERT_EQ(node(9).AddMember(10, addresses_[10]), absl::OkStatus());
   Join(10);
   EXPECT_EQ(Read(10), "xx");
+  Append(10, 1, "first");
+  running_.clear();
+
+  options = OptionsOf(9);
+  options.directory = directory_ + "/again";
+  ASSERT_EQ(Node::Recover(options).value(), saved);
+  ASSERT_EQ(Start(options), absl::OkStatus());
+  ASSERT_EQ(node(9).AddMember(10, addresses_[10]), absl::OkStatus());
+  ASSERT_EQ(Start(OptionsOf(10)), absl::OkStatus());
+  EXPECT_TRUE(Eventually([&] { return node(10).status().removed; })) << "it has the first recovery";
+  EXPECT_EQ(Read(9), "xx");
 }
 
 TEST_F(RaftNodeTest, ServesWhileAViewIsSavedAndCancelsItOnStop) {

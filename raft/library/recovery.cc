@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 #include <algorithm>
+#include "base/text.h"
+#include "raft/library/admission.h"
 #include "raft/library/first_start.h"
 
 namespace conclave::raft::library {
@@ -45,13 +47,27 @@ absl::StatusOr<uint64_t> RecoverCluster(const Host& host, Storage& storage) {
                     options.id));
   }
   for (const auto& [address, theirs] : AskMembers(host, AddressesOf(options, table))) {
+    if (!theirs.ok() && !absl::IsUnavailable(theirs.status())) {
+      return absl::FailedPreconditionError(fmt::format(
+          "cannot recover member {}: a member may be running at {}, which accepts connections "
+          "({}); stop it, or give that member an unused address in Options::members",
+          options.id, address, MessageOf(theirs.status())));
+    }
     if (!theirs.ok() || theirs->founders != table.founders) continue;
     return absl::FailedPreconditionError(
         fmt::format("cannot recover member {}: the member at {} is running; stop all members first",
                     options.id, address));
   }
+  if (storage.wal == nullptr) {
+    if (absl::Status status = storage.StartLogAtSnapshot(host); !status.ok()) return status;
+  }
+  // Two recoveries from one backup must differ, or their members would mix their logs.
+  const uint64_t previous = std::max(table.recovery_id, storage.recovery_id);
+  const uint64_t recovery_id =
+      std::max(previous + NewDataId(0, host.replica.seed),
+               NewDataId(host.clock->WallMilliseconds(), host.replica.seed));
   const AppendTask task = RecoveryTask(storage.recovered, {.kind = Envelope::Kind::kRecover,
-                                                           .request_id = table.recoveries + 1,
+                                                           .request_id = recovery_id,
                                                            .subject = self,
                                                            .body = options.members.at(options.id)});
   bool durable = false;

@@ -1,5 +1,5 @@
-// Recovers a cluster from one member, by appending an entry that removes all others. The cluster
-// keeps its ID, so that former members which return learn of their removal.
+// Recovers a cluster from one member, by appending an entry that removes all others and changes the
+// cluster ID of its hellos.
 #pragma once
 
 #include <cstdint>

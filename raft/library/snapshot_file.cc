@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <exception>
 #include <istream>
 #include <locale>
 #include <ostream>
@@ -84,6 +85,10 @@ class FileReader : public std::streambuf {
   const absl::Status& status() const { return status_; }
 
  private:
+  std::streamsize showmanyc() override {
+    return static_cast<std::streamsize>(left_.end - left_.begin);
+  }
+
   int_type underflow() override {
     const size_t size = Next().size();
     setg(block_.data(), block_.data(), block_.data() + size);
@@ -110,6 +115,17 @@ std::string EncodeHeader(const SnapshotHeader& header) {
 
 }  // namespace
 
+// Serialization libraries throw when their stream fails.
+absl::Status WriteState(const StateWriter& state, std::ostream& out) {
+  try {
+    return state(out);
+  } catch (const std::exception& thrown) {  // tidy: allow(exceptions) the user's
+    return absl::AbortedError(fmt::format("Save threw an exception: {}", thrown.what()));
+  } catch (...) {  // tidy: allow(exceptions) the user's
+    return absl::AbortedError("Save threw an exception");
+  }
+}
+
 absl::StatusOr<std::unique_ptr<File>> SnapshotFile::Create(FileSystem& fs,
                                                            const std::string& path) {
   if (absl::Status status = fs.Remove(path); !status.ok() && !absl::IsNotFound(status))
@@ -125,7 +141,7 @@ absl::Status SnapshotFile::Write(File& file, const SnapshotHeader& header, const
   std::ostream out(&writer);
   out.imbue(std::locale::classic());  // members may have different locales
   out << EncodeHeader(header);
-  absl::Status saved = state ? state(out) : absl::OkStatus();
+  absl::Status saved = state ? WriteState(state, out) : absl::OkStatus();
   if (absl::Status status = writer.Finish(); !status.ok()) return status;
   if (!saved.ok()) return saved;
   return out ? absl::OkStatus() : absl::AbortedError("Save left its stream in a failed state");

@@ -24,6 +24,9 @@ struct SnapshotHeader {
 
 using StateWriter = std::function<absl::Status(std::ostream& out)>;
 
+// Calls `state`, and returns its exception as Aborted.
+absl::Status WriteState(const StateWriter& state, std::ostream& out);
+
 class SnapshotFile {
  public:
   using Shared = std::shared_ptr<SnapshotFile>;

@@ -18,7 +18,9 @@ struct Text : StateMachine {
     return absl::OkStatus();
   }
   absl::Status Restore(std::istream& in) override {
+    const size_t available = in.rdbuf()->in_avail();
     text.assign(std::istreambuf_iterator<char>(in), {});
+    EXPECT_EQ(available, text.size()) << "readsome depends on it";
     return absl::OkStatus();
   }
 
@@ -33,7 +35,7 @@ class SnapshotStoreTest : public ::testing::Test {
     table_.started = {{NodeId(1), 77}};
     table_.removed = {NodeId(9)};
     table_.learners = {NodeId(300)};
-    table_.recoveries = 2;
+    table_.recovery_id = 2;
   }
 
   SnapshotFile::Shared Store(SnapshotStore& store, uint64_t index, const std::string& text) {
@@ -102,6 +104,8 @@ TEST_F(SnapshotStoreTest, FailedSaveKeepsTheCurrentSnapshot) {
   Store(a_, 1, "old");
   const auto fails = [](std::ostream&) { return absl::InternalError("cannot save"); };
   EXPECT_FALSE(a_.Save({{LogIndex(2), Term(2), ""}, table_}, fails).ok());
+  const auto throws = [](std::ostream&) { return absl::InternalError(std::string().substr(1)); };
+  EXPECT_TRUE(absl::IsAborted(a_.Save({{LogIndex(2), Term(2), ""}, table_}, throws).status()));
   EXPECT_FALSE(fs_.Exists("a/snapshot.saved"));
   EXPECT_EQ(TextOf(**a_.Open()), "old");
 }

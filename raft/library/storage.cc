@@ -20,6 +20,7 @@ constexpr std::string_view kRemedy =
 
 constexpr char kCreatingFile[] = "creating";
 constexpr char kDataIdFile[] = "data-id";
+constexpr char kRecoveryIdFile[] = "recovery-id";
 constexpr char kAppliedFile[] = "applied";
 constexpr char kSupersededFile[] = "superseded";
 
@@ -45,13 +46,13 @@ WalOptions WalOptionsOf(const Host& host, const MemberTable& table = {}) {
   return wal;
 }
 
-absl::StatusOr<uint64_t> ReadDataId(const Host& host) {
-  const absl::StatusOr<std::string> text = ReadFile(*host.fs, PathOf(host, kDataIdFile));
+absl::StatusOr<uint64_t> ReadId(const Host& host, const char* name) {
+  const absl::StatusOr<std::string> text = ReadFile(*host.fs, PathOf(host, name));
   if (!text.ok())
     return absl::IsNotFound(text.status()) ? Lost(MessageOf(text.status())) : text.status();
   uint64_t id = 0;
   std::from_chars(text->data(), text->data() + text->size(), id, 16);
-  if (id == 0 || *text != HexId(id)) return Lost(PathOf(host, kDataIdFile) + " is corrupt");
+  if (id == 0 || *text != HexId(id)) return Lost(PathOf(host, name) + " is corrupt");
   return id;
 }
 
@@ -83,23 +84,40 @@ absl::Status Storage::Open(const Host& host, Purpose purpose) {
   if (!locked.ok()) return locked.status();
   lock = *std::move(locked);
   if (const auto reason = ReadFile(fs, PathOf(host, kSupersededFile)); reason.ok()) {
-    return absl::DataLossError(fmt::format("{}: {}", PathOf(host, kSupersededFile), *reason));
+    return absl::DataLossError(
+        fmt::format("{}; to keep this data instead, stop the other cluster and delete {}", *reason,
+                    PathOf(host, kSupersededFile)));
   }
   snapshots = std::make_unique<SnapshotStore>(&fs, directory);
   data_id = NewDataId(host.clock->WallMilliseconds(), host.replica.seed);
   if (absl::Status status = CreateIfEmpty(host, purpose); !status.ok()) return status;
   if (purpose == Purpose::kCreate) return Confirm(host);
 
-  const absl::StatusOr<uint64_t> id = ReadDataId(host);
+  const absl::StatusOr<uint64_t> id = ReadId(host, kDataIdFile);
   if (!id.ok() && purpose == Purpose::kStart) return id.status();
   data_id = id.value_or(data_id);
+  if (fs.Exists(PathOf(host, kRecoveryIdFile))) {
+    const absl::StatusOr<uint64_t> joined = ReadId(host, kRecoveryIdFile);
+    if (!joined.ok()) return joined.status();
+    recovery_id = *joined;
+  }
   absl::StatusOr<SnapshotFile::Shared> current = snapshots->Open();
   if (absl::IsNotFound(current.status()) || absl::IsDataLoss(current.status())) {
     return Lost(MessageOf(current.status()));
   }
   if (!current.ok()) return current.status();
   snapshot = *std::move(current);
-  return OpenLog(host, purpose == Purpose::kRecover);
+  if (Wal::Exists(fs, WalOptionsOf(host))) return OpenLog(host, purpose == Purpose::kRecover);
+  return purpose == Purpose::kRecover ? absl::OkStatus()
+                                      : Lost(PathOf(host, "wal") + " is missing");
+}
+
+// The new log has forgotten its votes, so the member must not start before the recovery ends.
+absl::Status Storage::StartLogAtSnapshot(const Host& host) {
+  absl::Status status = RemoveDurably(host, kDataIdFile);
+  if (status.ok()) status = RemoveDurably(host, kAppliedFile);
+  if (status.ok()) status = CreateLog(host, snapshot->header().table);
+  return status.ok() ? OpenLog(host, /*recovering=*/true) : status;
 }
 
 absl::Status Storage::CreateIfEmpty(const Host& host, Purpose purpose) {
@@ -113,31 +131,28 @@ absl::Status Storage::CreateIfEmpty(const Host& host, Purpose purpose) {
   if (purpose == Purpose::kRecover)
     return absl::NotFoundError(
         fmt::format("cannot recover: {} has no file named snapshot", directory));
-  const absl::StatusOr<Addresses> founders =
-      FindFounders(host, purpose == Purpose::kCreate || host.options->create_if_missing);
-  if (!founders.ok()) return founders.status();
+  const absl::StatusOr<MemberTable> cluster =
+      FindCluster(host, purpose == Purpose::kCreate || host.options->create_if_missing);
+  if (!cluster.ok()) return cluster.status();
 
   const SnapshotHeader header{
-      {LogIndex(0), Term(0), EncodeConfiguration(ConfigurationOf(*founders))},
-      MemberTable::Of(*founders)};
+      {LogIndex(0), Term(0), EncodeConfiguration(ConfigurationOf(cluster->founders))},
+      MemberTable::Of(cluster->founders)};
   absl::Status status = ReplaceFile(fs, PathOf(host, kCreatingFile), "");
   if (status.ok()) status = fs.RemoveTree(WalOptionsOf(host).directory);
   if (status.ok()) status = RemoveDurably(host, kAppliedFile);
   if (status.ok()) status = WriteDataId(host, data_id);
+  if (status.ok()) {
+    status = cluster->recovery_id == 0
+                 ? RemoveDurably(host, kRecoveryIdFile)
+                 : ReplaceFile(fs, PathOf(host, kRecoveryIdFile), HexId(cluster->recovery_id));
+  }
   if (status.ok()) status = snapshots->Save(header, nullptr).status();
   return status.ok() ? CreateLog(host, header.table) : status;
 }
 
 absl::Status Storage::OpenLog(const Host& host, bool recovering) {
   const WalOptions options = WalOptionsOf(host, snapshot->header().table);
-  if (!Wal::Exists(*host.fs, options)) {
-    if (!recovering) return Lost(options.directory + " is missing");
-    // The new log has forgotten its votes, so the member must not start before the recovery ends.
-    absl::Status status = RemoveDurably(host, kDataIdFile);
-    if (status.ok()) status = RemoveDurably(host, kAppliedFile);
-    if (status.ok()) status = CreateLog(host, snapshot->header().table);
-    if (!status.ok()) return status;
-  }
   absl::StatusOr<Wal::Opened> opened = Wal::Open(*host.fs, options, host.main);
   if (absl::IsDataLoss(opened.status())) return Lost(MessageOf(opened.status()));
   if (!opened.ok()) return opened.status();

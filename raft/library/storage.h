@@ -18,6 +18,8 @@ struct Storage {
   // Opens the directory, and creates its data if `purpose` and the other members allow it. Returns
   // the errors of that function of Node.
   absl::Status Open(const Host& host, Purpose purpose);
+  // Creates the WAL of a recovery that has found only a snapshot, and removes the data ID.
+  absl::Status StartLogAtSnapshot(const Host& host);
   // Makes the data that Open has created permanent. Until then the next Open creates it again, so a
   // start that fails does not fix the cluster's founders. The member must not vote before.
   static absl::Status Confirm(const Host& host);
@@ -29,10 +31,11 @@ struct Storage {
   void MarkApplied(const Entry& entry);
 
   std::unique_ptr<DirectoryLock> lock;
-  uint64_t data_id = 0;  // tells this directory from an earlier one of the same member
+  uint64_t data_id = 0;      // tells this directory from an earlier one of the same member
+  uint64_t recovery_id = 0;  // of the cluster when this member joined it
   std::unique_ptr<SnapshotStore> snapshots;
   SnapshotFile::Shared snapshot;  // as found
-  std::unique_ptr<Wal> wal;
+  std::unique_ptr<Wal> wal;       // null if a recovery has found none
   RecoveredState recovered;
 
  private:

@@ -25,8 +25,13 @@ void TcpNetwork::Ask(const std::string& address, Answered answered) {
                                      .seed = guests_.size(),
                                      .ask_again = Milliseconds(100),
                                      .security = security_.get()};
+  auto report = [this, guest = guests_.size(),
+                 answered = std::move(answered)](const absl::StatusOr<std::string>& table) {
+    if (table.ok() || !guests_[guest]->reached()) return answered(table);
+    answered(absl::FailedPreconditionError(table.status().message()));
+  };
   guests_.push_back(
-      std::make_unique<server::GuestCall>(loop_, &names_, options, std::move(answered)));
+      std::make_unique<server::GuestCall>(loop_, &names_, options, std::move(report)));
 }
 
 void TcpNetwork::Close() {

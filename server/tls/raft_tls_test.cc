@@ -68,6 +68,8 @@ TEST_F(RaftTlsTest, OnlyAnAllowedCertificateJoins) {
     EXPECT_TRUE(absl::IsUnavailable(Node::Start(rejected, &echo).status()));
   }
   EXPECT_EQ(Node::Start(options, &echo).value()->Submit("secret").value(), "secret");
+  options.security = nullptr;
+  EXPECT_THAT(Node::Recover(options).status().ToString(), ::testing::HasSubstr("may be running"));
 }
 
 }  // namespace

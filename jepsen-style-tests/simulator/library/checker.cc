@@ -46,6 +46,12 @@ std::string RestoreAndCompare(const Subject& subject, raft::StateMachine& machin
   return Difference("digest", digest, subject.digest(machine));
 }
 
+// Returns the function that the library would save `machine` with.
+Writer WriterOf(const raft::StateMachine& machine) {
+  if (Writer view = machine.SaveInBackground()) return view;
+  return [&machine](std::ostream& out) { return machine.Save(out); };
+}
+
 }  // namespace
 
 Checker::Checker(const Subject& subject, uint64_t seed)
@@ -78,8 +84,7 @@ void Checker::OnResult(std::string_view submitted, const absl::StatusOr<std::str
 void Checker::Replay() {
   const std::unique_ptr<raft::StateMachine> machine = subject_.create();
   for (size_t position = 1; position <= applied() && failure_.empty(); ++position) {
-    const std::string difference = ApplyAndCompare(*machine, position);
-    if (!difference.empty()) FailAt(position, kNotDeterministic, difference);
+    FailIfDifferent(position, kNotDeterministic, ApplyAndCompare(*machine, position));
   }
 }
 
@@ -104,8 +109,10 @@ std::string Checker::Apply(raft::StateMachine& machine, size_t position) {
     return machine.Apply(history_[position].index, buffer_);
   } catch (const std::exception& thrown) {
     FailAt(position, "Apply threw " + Quote(thrown.what()));
-    return {};
+  } catch (...) {
+    FailAt(position, "Apply threw an exception");
   }
+  return {};
 }
 
 std::string Checker::ApplyAndCompare(raft::StateMachine& machine, size_t position) {
@@ -114,36 +121,53 @@ std::string Checker::ApplyAndCompare(raft::StateMachine& machine, size_t positio
          Difference("digest", history_[position].digest, subject_.digest(machine));
 }
 
-std::string Checker::CopyAndCompare(const raft::StateMachine& source, raft::StateMachine& target,
+std::string Checker::CopyAndCompare(const Writer& save, raft::StateMachine& target,
                                     size_t position) {
   std::stringstream snapshot;
   snapshot.imbue(std::locale::classic());
-  const auto view = source.SaveInBackground();
-  const absl::Status saved = view ? view(snapshot) : source.Save(snapshot);
-  if (!saved.ok()) return "\n  Save returned " + Quote(saved.ToString());
+  const absl::Status saved = raft::library::WriteState(save, snapshot);
+  if (!saved.ok()) return "\n  Save failed: " + Quote(saved.ToString());
   return RestoreAndCompare(subject_, target, snapshot, history_[position].digest);
 }
 
-void Checker::ExplainRestore(size_t from, size_t to, const std::string& difference) {
-  Replay();
+std::unique_ptr<raft::StateMachine> Checker::StateAt(size_t position) {
+  std::unique_ptr<raft::StateMachine> machine = subject_.create();
+  for (size_t next = 1; next <= position; ++next) Apply(*machine, next);
+  return machine;
+}
+
+void Checker::CheckSnapshots() {
   const std::unique_ptr<raft::StateMachine> source = subject_.create();
-  const std::unique_ptr<raft::StateMachine> lagging = subject_.create();
-  for (size_t position = 0; position <= to; ++position) {
-    if (position > 0) Apply(*source, position);
-    if (position > 0 && position <= from) Apply(*lagging, position);
-    const std::string lost = CopyAndCompare(*source, *subject_.create(), position);
-    if (!lost.empty()) return FailAt(position, "Save and Restore do not reproduce the state", lost);
+  for (size_t at = 0; at <= applied() && failure_.empty(); ++at) {
+    if (at > 0)
+      FailIfDifferent(at, "Save changes the state, or Apply is not deterministic",
+                      ApplyAndCompare(*source, at));
+    const std::unique_ptr<raft::StateMachine> copy = subject_.create();
+    FailIfDifferent(at, "Save and Restore do not reproduce the state",
+                    CopyAndCompare(WriterOf(*source), *copy, at));
+    if (!failure_.empty()) return;
+    FailIfDifferent(at, "Restore does not rebuild all that Save reads",
+                    CopyAndCompare(WriterOf(*copy), *subject_.create(), at));
   }
-  if (const std::string kept = CopyAndCompare(*source, *lagging, to); !kept.empty()) {
-    return FailAt(to,
+}
+
+void Checker::CheckRestore(size_t from, size_t to) {
+  if (!failure_.empty()) return;
+  const std::unique_ptr<raft::StateMachine> lagging = StateAt(from);
+  const Writer view = lagging->SaveInBackground();
+  FailIfDifferent(to,
                   fmt::format("Restore keeps a part of the state after command {}; clear it", from),
-                  kept);
-  }
-  FailAt(to,
-         source->SaveInBackground()
-             ? "the view of SaveInBackground changes with later commands, or Save or Restore seeks"
-             : "a snapshot restores another state; its streams cannot seek",
-         difference);
+                  CopyAndCompare(WriterOf(*StateAt(to)), *lagging, to));
+  if (!view) return;
+  FailIfDifferent(from, "the view of SaveInBackground changes with the state, here in Restore",
+                  CopyAndCompare(view, *subject_.create(), from));
+}
+
+void Checker::FailIfDifferent(size_t position, std::string_view cause,
+                              std::string_view difference) {
+  if (difference.empty()) return;
+  if (cause != kNotDeterministic) Replay();  // which would explain any difference
+  FailAt(position, cause, difference);
 }
 
 void Checker::Fail(const std::string& failure) {
@@ -169,15 +193,15 @@ std::string CheckedMachine::Apply(uint64_t index, std::string_view submitted) {
   const Checker::Step& step = checker_->history_[position_];
   if (step.index != index || step.command != command)
     checker_->FailAt(position_, "members apply different commands");
-  if (const std::string difference = checker_->ApplyAndCompare(*user_, position_);
-      !difference.empty()) {
-    checker_->Replay();
-    checker_->FailAt(position_,
-                     restored_
-                         ? "a restored state behaves differently from a replayed one; look for a "
-                           "field that both Save and the digest omit, or for unordered containers"
-                         : kNotDeterministic,
-                     difference);
+  const std::string difference = checker_->ApplyAndCompare(*user_, position_);
+  if (!difference.empty()) {
+    checker_->FailIfDifferent(
+        position_,
+        restored_ ? "a restored state behaves differently from a replayed one; look for a field "
+                    "that Save omits or changes, or that Restore does not reset, and for addresses "
+                    "and unordered containers"
+                  : fmt::format("{}, or for a Save that changes the state", kNotDeterministic),
+        difference);
   }
   return step.result;
 }
@@ -200,7 +224,14 @@ absl::Status CheckedMachine::Restore(std::istream& in) {
   restored_ = true;
   const std::string difference =
       RestoreAndCompare(checker_->subject_, *user_, in, checker_->history_.at(position_).digest);
-  if (!difference.empty()) checker_->ExplainRestore(from, position_, difference);
+  if (difference.empty()) return absl::OkStatus();
+  // These name the more likely causes.
+  checker_->CheckSnapshots();
+  checker_->CheckRestore(from, position_);
+  checker_->FailAt(position_,
+                   "a snapshot restores another state; look for a view that later commands change, "
+                   "or for a seek on the stream",
+                   difference);
   return absl::OkStatus();
 }
 

@@ -12,10 +12,12 @@
 #include <string_view>
 #include <vector>
 #include "conclave/raft_testing.h"
+#include "raft/library/snapshot_file.h"
 
 namespace conclave::sim::library {
 
 using Subject = raft::Simulation<raft::StateMachine>;
+using Writer = raft::library::StateWriter;
 
 class Checker {
  public:
@@ -27,6 +29,10 @@ class Checker {
   void OnResult(std::string_view submitted, const absl::StatusOr<std::string>& result);
   // Applies all commands to a new state machine, and checks that nothing differs.
   void Replay();
+  // Checks that a snapshot reproduces the state after each command.
+  void CheckSnapshots();
+  // Checks a Restore that replaces the state after `from` commands with that after `to`.
+  void CheckRestore(size_t from, size_t to);
 
   // Records a failure, unless there is an earlier one.
   void Fail(const std::string& failure);
@@ -57,11 +63,10 @@ class Checker {
   std::string Apply(raft::StateMachine& machine, size_t position);
   // Like Apply. Returns how the result or the digest differs from the history, or an empty string.
   std::string ApplyAndCompare(raft::StateMachine& machine, size_t position);
-  // Copies `source`, which is at `position`, to `target` with a snapshot. Returns as above.
-  std::string CopyAndCompare(const raft::StateMachine& source, raft::StateMachine& target,
-                             size_t position);
-  // Fails with the cause of a wrong Restore, which took a state from position `from` to `to`.
-  void ExplainRestore(size_t from, size_t to, const std::string& difference);
+  // Restores the output of `save` to `target`, and compares that with `position` as above.
+  std::string CopyAndCompare(const Writer& save, raft::StateMachine& target, size_t position);
+  std::unique_ptr<raft::StateMachine> StateAt(size_t position);
+  void FailIfDifferent(size_t position, std::string_view cause, std::string_view difference);
   void FailAt(size_t position, std::string_view cause, std::string_view difference = "");
 
   const Subject& subject_;

@@ -87,8 +87,8 @@ void Links::Dial(raft::NodeId id, Peer& peer) {
 
 server::VerdictKind Links::Accept(const server::Hello& hello) {
   if (hello.cluster_id != options_.cluster_id) {
-    options_.foreign_member(hello);
-    return server::VerdictKind::kRefused;
+    return options_.foreign_member(hello) ? server::VerdictKind::kRemoved
+                                          : server::VerdictKind::kRefused;
   }
   if (options_.is_removed(hello.from)) return server::VerdictKind::kRemoved;
   bool accepted = false;

@@ -1,6 +1,7 @@
 // Implements conclave::raft::Simulate: runs the seeds, and reports the first failure.
 #include <fmt/format.h>
 #include <chrono>
+#include <deque>
 #include <exception>
 #include <mutex>
 #include <thread>
@@ -14,8 +15,16 @@ namespace conclave::raft {
 namespace {
 
 using sim::library::Checker;
+using WallClock = std::chrono::steady_clock;
 
 constexpr size_t kEventsShown = 12;
+
+// A seed that has passed. It is replayed when even a clock that counts seconds has moved.
+struct Passed {
+  std::unique_ptr<Checker> checker;
+  uint64_t seed = 0;
+  WallClock::time_point replay_at = WallClock::now() + std::chrono::seconds(1);
+};
 
 absl::Status Report(const Checker& checker, uint64_t seed,
                     const std::deque<std::string>& events = {}) {
@@ -28,15 +37,19 @@ absl::Status Report(const Checker& checker, uint64_t seed,
   return absl::InternalError(report);
 }
 
-absl::Status RunSeed(Checker& checker, uint64_t seed) {
+absl::Status RunSeed(Checker& checker, uint64_t seed, bool first) {
   sim::library::World world(&checker, seed);
   try {
     RunScenario(world, checker);
+    if (first) checker.CheckSnapshots();
+    checker.CheckRestore(checker.applied() / 2, checker.applied());
   } catch (const sim::library::Aborted&) {  // the checker has the failure
   } catch (const sim::ProcessEnded& end) {
     checker.Fail(end.what);
   } catch (const std::exception& thrown) {
     checker.Fail(fmt::format("exception: {}", thrown.what()));
+  } catch (...) {
+    checker.Fail("an exception that is no std::exception");
   }
   return Report(checker, seed, world.trace().last_lines());
 }
@@ -55,21 +68,23 @@ absl::Status RunSimulation(const Simulation<StateMachine>& simulation) {
   SetSimulatedEnd(&sim::ThrowProcessEnded);
   const absl::Cleanup reset = [] { SetSimulatedEnd(nullptr); };
 
-  Checker first(simulation, simulation.first_seed);
-  if (absl::Status status = RunSeed(first, simulation.first_seed); !status.ok()) return status;
-  const auto replay_at = std::chrono::steady_clock::now() + std::chrono::seconds(1);
-  bool changed = first.DigestHasChanged();
-  for (uint64_t i = 1; i < simulation.seeds; ++i) {
-    Checker checker(simulation, simulation.first_seed + i);
-    if (absl::Status status = RunSeed(checker, simulation.first_seed + i); !status.ok())
-      return status;
-    changed = changed || checker.DigestHasChanged();
+  std::deque<Passed> passed;
+  bool changed = false;
+  for (uint64_t i = 0; i < simulation.seeds; ++i) {
+    const uint64_t seed = simulation.first_seed + i;
+    auto checker = std::make_unique<Checker>(simulation, seed);
+    if (absl::Status status = RunSeed(*checker, seed, i == 0); !status.ok()) return status;
+    changed = changed || checker->DigestHasChanged();
+    passed.push_back({std::move(checker), seed});
+    if (i + 1 == simulation.seeds) std::this_thread::sleep_until(passed.back().replay_at);
+    for (; !passed.empty() && passed.front().replay_at <= WallClock::now(); passed.pop_front()) {
+      Checker& due = *passed.front().checker;
+      due.Replay();
+      if (!due.failure().empty()) return Report(due, passed.front().seed);
+    }
   }
-  if (!changed)
-    return absl::InvalidArgumentError("no command changed the digest, so nothing was tested");
-  std::this_thread::sleep_until(replay_at);
-  first.Replay();
-  return Report(first, simulation.first_seed);
+  if (changed) return absl::OkStatus();
+  return absl::InvalidArgumentError("no command changed the digest, so nothing was tested");
 }
 
 }  // namespace conclave::raft

@@ -24,6 +24,7 @@ enum class Variant {
   kNoClear,
   kPointerOrder,
   kLiveView,
+  kNoEmptyState,
   kThrows
 };
 
@@ -62,6 +63,8 @@ struct Jobs : StateMachine {
     if (variant != Variant::kNoClear) added_at.clear();
     in >> dropped;
     for (std::string name; in >> name;) in >> added_at[name];
+    if (variant == Variant::kNoEmptyState && added_at.empty())
+      return absl::DataLossError("no jobs");
     return absl::OkStatus();
   }
 
@@ -124,7 +127,11 @@ TEST(SimulateTest, FindsAResultThatDependsOnPointerOrder) {
 }
 
 TEST(SimulateTest, FindsAViewOfTheLiveState) {
-  EXPECT_THAT(Outcome(Variant::kLiveView), Names("the view of SaveInBackground", ""));
+  EXPECT_THAT(Outcome(Variant::kLiveView), HasSubstr("the view of SaveInBackground changes"));
+}
+
+TEST(SimulateTest, FindsAnInitialStateThatCannotBeRestored) {
+  EXPECT_THAT(Outcome(Variant::kNoEmptyState, 1), HasSubstr("in the initial state"));
 }
 
 TEST(SimulateTest, ReportsAnExceptionOfApply) {

@@ -12,10 +12,11 @@
 //
 // Threads: any thread may call any function of Node. A node calls your code on its apply thread,
 // one call at a time, so a state machine needs no lock. Only the view of SaveInBackground runs on
-// another thread, and only a query may throw. While your code runs on the apply thread, this member
-// keeps voting and replicating, but its commands, queries and callbacks wait, even beyond their
-// time limit. Callbacks may run before Node::Start has returned. The node's threads block all
-// signals except those of crashes and profilers, and a process that you start there inherits that.
+// another thread, and only queries and saves may throw. While your code runs on the apply thread,
+// this member keeps voting and replicating, but its commands, queries and callbacks wait, even
+// beyond their time limit. Callbacks may run before Node::Start has returned. The node's threads
+// block all signals except those of crashes and profilers, and a process that you start there
+// inherits that.
 //
 // A node exits the process with status 1 and a message on standard error if it cannot continue
 // safely, such as when it cannot write its log, install a snapshot or read a committed entry.
@@ -52,8 +53,9 @@ class StateMachine {
   virtual std::string Apply(uint64_t index, std::string_view command) = 0;
 
   // Writes the whole state. The node adds a checksum, stores the snapshot and sends it to members
-  // that are too far behind. After an error, or if `out` has failed, the node keeps its log.
-  // Neither this stream nor that of Restore can seek.
+  // that are too far behind. After an error or an exception, or if `out` has failed, the node keeps
+  // its log. Neither this stream nor that of Restore can seek. `out` fails if the disk is full, or
+  // if the node stops.
   virtual absl::Status Save(std::ostream& out) const = 0;
 
   // Replaces the whole state with one that Save wrote, on this member or another. An error fails
@@ -153,6 +155,7 @@ class Node {
     bool connected = false;  // this member can send to it, or is that member
     // The last entry on its disk. A member knows its own, and the leader all. Otherwise 0.
     uint64_t match_index = 0;
+    uint64_t match_term = 0;      // of that entry, or 0 if it is compacted
     bool needs_snapshot = false;  // the leader's log no longer has the entries that it lacks
   };
 
@@ -207,7 +210,7 @@ class Node {
   // up. Returns AlreadyExists if the ID is or was in use, or another member has the address.
   absl::Status AddMember(uint64_t id, const std::string& address);
   // Like AddMember, for a member that serves requests but does not vote. Returns
-  // FailedPrecondition if a member runs release 0.4.0, which has no learners.
+  // FailedPrecondition unless each member has connected with a release after 0.4.0.
   absl::Status AddLearner(uint64_t id, const std::string& address);
   // Lets a learner become a voter when it has caught up. Returns NotFound if `id` is no learner.
   absl::Status PromoteLearner(uint64_t id);

@@ -41,7 +41,11 @@ class GuestCall : private PeerLinkOwner {
   GuestCall(const GuestCall&) = delete;
   GuestCall& operator=(const GuestCall&) = delete;
 
+  // Returns true if an address has ever accepted a TCP connection.
+  bool reached() const { return reached_; }
+
  private:
+  void OnReached() override { reached_ = true; }
   void OnLinkOpen(raft::NodeId peer) override;
   void OnRemoved(raft::NodeId peer) override;
   void OnLinkDown(raft::NodeId peer, bool was_open) override;
@@ -58,6 +62,7 @@ class GuestCall : private PeerLinkOwner {
   const PeerContext context_;
   Answered answered_;
   std::string failure_ = "no response";  // the link's last line about why there is none
+  bool reached_ = false;
   uint64_t calls_ = 0;
   TimerId timer_ = 0;  // of the next question; 0 while an answer is awaited
   PeerLink link_;

@@ -251,6 +251,7 @@ void PeerLink::OnConnected(absl::StatusOr<ScopedFd> socket) {
     return;
   }
   const std::unique_ptr<Connector> done = std::move(connector_);
+  owner_->OnReached();
   if (!tls_host_.has_value()) return Introduce(std::make_unique<SocketStream>(*std::move(socket)));
   handshake_ = std::make_unique<SecureDial>(
       context_->options->security, *std::move(socket), *tls_host_, HandshakeLimit(), context_->loop,

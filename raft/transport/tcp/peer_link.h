@@ -26,6 +26,8 @@ namespace conclave::server {
 class PeerLinkOwner {
  public:
   virtual ~PeerLinkOwner() = default;
+  // An address has accepted the TCP connection. The handshakes may still fail.
+  virtual void OnReached() {}
   // Messages and calls can be sent from now on.
   virtual void OnLinkOpen(raft::NodeId /*peer*/) {}
   // The peer says that this member was removed from the cluster.

@@ -353,7 +353,12 @@ Verdict PeerNetwork::Judge(const Hello& hello) {
                   .kind = VerdictKind::kRefused,
                   .refusal = ReasonToRefuse(hello, options_.cluster_id, options_.id)};
   const bool same_cluster = hello.cluster_id == options_.cluster_id;
-  if (!same_cluster && !hello.guest()) options_.foreign_member(hello);
+  if (!same_cluster && !hello.guest() && options_.foreign_member(hello)) {
+    return {.cluster_id = hello.cluster_id,
+            .from = options_.id,
+            .kind = VerdictKind::kRemoved,
+            .refusal = fmt::format("the cluster was recovered without {}", HexId(hello.from))};
+  }
   if (const auto peer = peers_.find(hello.from);
       peer != peers_.end() && verdict.refusal.empty() && !hello.guest()) {
     const PeerSession* const open = peer->second.session;

@@ -66,8 +66,9 @@ struct PeerNetworkOptions {
   absl::AnyInvocable<bool(raft::NodeId id)> is_removed = [](raft::NodeId) { return false; };
   // A peer says that this member itself was removed. Told once, from a task of its own.
   absl::AnyInvocable<void()> removed = [] {};
-  // A member of another cluster has tried to connect.
-  absl::AnyInvocable<void(const Hello& hello)> foreign_member = [](const Hello&) {};
+  // A member of another cluster has tried to connect. Returns true if this cluster has replaced
+  // that one, which the caller then learns as its own removal.
+  absl::AnyInvocable<bool(const Hello& hello)> foreign_member = [](const Hello&) { return false; };
   // Returns why a member that announces `urls` may not connect, or else an empty string.
   // `connected` has the URLs of its open connection, if any.
   absl::AnyInvocable<std::string(raft::NodeId id, const std::vector<std::string>& urls,

@@ -102,6 +102,7 @@ class WaitingPorts {
     network.log = [](std::string_view line) { Log(LogLevel::kDebug, line); };
     network.foreign_member = [dialled = handlers.dialled](const Hello& hello) {
       dialled(UrlsOf(hello));
+      return false;
     };
     auto started = PeerNetwork::Start(loop, &background_, std::move(network));
     if (!started.ok()) return CannotListen("--listen-peer-urls", started.status());
