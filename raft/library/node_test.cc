@@ -95,7 +95,7 @@ class RaftNodeTest : public ::testing::Test {
             .members = addresses_,
             .directory = directory_ + "/" + std::to_string(id),
             .request_timeout = 30s,
-            .snapshot_every = 20};
+            .snapshot_every = snapshot_every_};
   }
 
   absl::Status Start(const Options& options) {
@@ -150,6 +150,7 @@ class RaftNodeTest : public ::testing::Test {
   }
 
   std::string directory_ = std::filesystem::temp_directory_path() / "conclave-raft-XXXXXX";
+  uint64_t snapshot_every_ = 20;
   std::map<uint64_t, std::string> addresses_;
   std::map<uint64_t, std::unique_ptr<Running>> running_;
 };
@@ -373,6 +374,14 @@ TEST_F(RaftNodeTest, ServesWhileAViewIsSavedAndCancelsItOnStop) {
   EXPECT_EQ(node(1).status().snapshot_index, 0u);
   node(1).Stop();
   EXPECT_TRUE(absl::IsCancelled(snapshot.get().status()));
+}
+
+TEST_F(RaftNodeTest, MembersWithHigherIdsSaveEarlier) {
+  snapshot_every_ = 90;
+  StartCluster(3);
+  Append(1, 70);
+  EXPECT_TRUE(Eventually([&] { return node(3).status().snapshot_index >= 70; }));
+  EXPECT_EQ(node(1).status().snapshot_index, 0u);
 }
 
 TEST_F(RaftNodeTest, SavesWhenTheLogHasGrownInProportionToTheState) {
