@@ -22,8 +22,9 @@ function(conclave_raft_archive name library description)
   target_compile_features(${target} INTERFACE cxx_std_20)
   add_dependencies(installable ${target})
   install(FILES "${PROJECT_SOURCE_DIR}/raft/include/conclave/${name}.h" DESTINATION "${CMAKE_INSTALL_INCLUDEDIR}/conclave" COMPONENT development)
-  install(TARGETS ${target} EXPORT ${package} ARCHIVE COMPONENT development INCLUDES DESTINATION "${CMAKE_INSTALL_INCLUDEDIR}")
-  install(EXPORT ${package} NAMESPACE conclave:: DESTINATION "${config_dir}" COMPONENT development)
+  # Not named like the package, because conclave-raft.cmake includes every conclave-raft-*.cmake.
+  install(TARGETS ${target} EXPORT conclave-${name} ARCHIVE COMPONENT development INCLUDES DESTINATION "${CMAKE_INSTALL_INCLUDEDIR}")
+  install(EXPORT conclave-${name} NAMESPACE conclave:: DESTINATION "${config_dir}" COMPONENT development)
 
   list(FILTER links INCLUDE REGEX "^(absl::|OpenSSL::SSL)")
   list(TRANSFORM links REPLACE "^absl::" "absl_")
