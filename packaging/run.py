@@ -188,7 +188,6 @@ def way_raft(build: str, folder: str) -> None:
         Installation(f"{folder}/usr").build_with_pkg_config(f"{folder}/pkg-config", "conclave-raft", f"{example}/counter.cc"),
     ]
     (port,) = reserve_ports(1)
-    run(programs[0], "create", "1", f"{folder}/data", f"127.0.0.1:{port.number}", timeout_s=RUN_MAX_S)
     for number, program in enumerate(programs, 1):
         assert not re.search("grpc|protobuf|leveldb|ssl", run("ldd", program)), run("ldd", program)
         said = run("sh", "-c", 'echo add 5 | "$@"', "sh", program, "1", f"{folder}/data", f"127.0.0.1:{port.number}", timeout_s=RUN_MAX_S)

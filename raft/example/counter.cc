@@ -1,7 +1,7 @@
 // A replicated counter. Create each member once, and then start it, always with the same addresses:
 //
 //   counter create 1 data1 localhost:7001 localhost:7002 localhost:7003
-//   counter 1 data1 localhost:7001 localhost:7002 localhost:7003
+//   counter start 1 data1 localhost:7001 localhost:7002 localhost:7003
 //
 // Then type `add 5`, `get` or `status` into any of them. Behind a proxy, set COUNTER_LISTEN to the
 // address that the process listens on.
@@ -67,13 +67,15 @@ absl::StatusOr<std::string> Run(conclave::raft::Node& node, const Counter& count
 }  // namespace
 
 int main(int argc, char** argv) {
-  const bool create = argc > 1 && std::string_view(argv[1]) == "create";
-  if (create) {
+  // Without a verb, the first start creates the member, as in release 0.4.0.
+  const std::string_view verb = argc > 1 ? argv[1] : "";
+  const bool has_verb = verb == "create" || verb == "start";
+  if (has_verb) {
     --argc;
     ++argv;
   }
   if (argc < 4) {
-    std::cerr << "usage: counter [create] ID DIRECTORY HOST:PORT...\n";
+    std::cerr << "usage: counter create|start ID DIRECTORY HOST:PORT...\n";
     return 2;
   }
   conclave::raft::Options options;
@@ -85,14 +87,19 @@ int main(int argc, char** argv) {
   options.snapshot_every = 100;  // few, so that you can watch snapshots
   options.log = [](std::string_view line) { std::cerr << std::string(line) + '\n'; };
 
-  // [start]
-  options.create_if_missing = false;
-  options.snapshot_log_percent = 100;
-  if (create) {
-    const absl::Status created = conclave::raft::Node::Create(options);
-    std::cerr << created << '\n';
-    return created.ok() ? 0 : 1;
+  if (has_verb) {
+    // [create]
+    options.create_if_missing = false;
+    options.snapshot_log_percent = 100;
+    if (verb == "create") {
+      const absl::Status created = conclave::raft::Node::Create(options);
+      std::cerr << created << '\n';
+      return created.ok() ? 0 : 1;
+    }
+    // [end]
   }
+
+  // [start]
   Counter counter;
   const auto node = conclave::raft::Node::Start(options, &counter);
   if (!node.ok()) {

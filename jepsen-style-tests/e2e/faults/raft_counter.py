@@ -34,7 +34,7 @@ class Counter:
     """One member. Its standard input takes one request at a time."""
 
     def __init__(self, arguments: list[str]):
-        self._arguments = arguments
+        self._arguments = [arguments[0], "start", *arguments[1:]]
         self._lock = threading.Lock()
         subprocess.run([arguments[0], "create", *arguments[1:]], check=True)
         self.start()
