@@ -485,6 +485,8 @@ constexpr Story kStories[] = {
      "unit test: jepsen-style-tests/simulator/library/simulate_test.cc"},
     {kAppliedIndexForgotten, "a member that restarts alone shows only its last snapshot",
      "unit test: jepsen-style-tests/simulator/library/simulate_test.cc"},
+    {kConfigEventsInParts, "a reader applies the events of a revision before all have arrived",
+     "config-rules"},
 };
 
 #define CONCLAVE_NAME(name, number) std::string_view(#name),

@@ -292,7 +292,8 @@
   BUG(kVoterBeforeRestore, 256)         \
   BUG(kFounderDoesNotListen, 257)       \
   BUG(kEarlierDataIgnored, 258)         \
-  BUG(kAppliedIndexForgotten, 259)
+  BUG(kAppliedIndexForgotten, 259)      \
+  BUG(kConfigEventsInParts, 260)
 
 namespace conclave {
 

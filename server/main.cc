@@ -8,12 +8,12 @@
 #include <memory>
 #include <random>
 #include <string>
-#include <thread>
 #include <utility>
 #include <vector>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "base/net/container_limits.h"
 #include "base/net/descriptors.h"
 #include "base/net/event_loop.h"
 #include "base/net/locked_memory.h"
@@ -153,7 +153,7 @@ class ServerThreads {
                              .extra_reads = &reads_beside_,
                              .peer_reads = &peer_reads_},
                .passwords = &passwords_} {
-    AddReaders(LongReadLanes(std::thread::hardware_concurrency()), "reads", Scheduling::kYielding,
+    AddReaders(LongReadLanes(UsableCores()), "reads", Scheduling::kYielding,
                lanes_.executors.reads);
     AddReaders(kDiskReadLanes, "disk-read", Scheduling::kUsual, lanes_.executors.disk_reads);
   }

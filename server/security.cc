@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/net/container_limits.h"
 #include "base/net/this_host.h"
 #include "base/text.h"
 #include "fmt/format.h"
@@ -21,6 +22,8 @@ namespace conclave::server {
 namespace {
 
 constexpr int64_t kYearDays = 365;
+// More would outrun the main event loop, which accepts and registers each connection.
+constexpr size_t kHandshakeThreadsMax = 8;
 
 TlsSettings CommonOf(const ServerConfig& config) {
   TlsSettings settings;
@@ -202,7 +205,8 @@ absl::StatusOr<std::unique_ptr<ServerSecurity>> ServerSecurity::Make(const Serve
 ServerSecurity::ServerSecurity(TlsSettings clients, TlsSettings peers, const Clock* clock,
                                FileSystem& files)
     : expiry_(LogWarning),
-      client_lane_(clock, "tls-clients"),
+      client_lane_(clock, "tls-clients", std::min(UsableCores(), kHandshakeThreadsMax),
+                   Scheduling::kBulk),
       peer_lane_(clock, "tls-peers"),
       clients_(clients, "client", &client_lane_, files, LogWarning, &expiry_),
       http_only_(HttpOnlyOf(clients), "client", &client_lane_, files, LogWarning, &expiry_),

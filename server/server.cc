@@ -5,12 +5,12 @@
 #include <algorithm>
 #include <functional>
 #include <string_view>
-#include <thread>
 #include <utility>
 
 #include "absl/strings/ascii.h"
 #include "base/check.h"
 #include "base/net/address.h"
+#include "base/net/container_limits.h"
 #include "base/text.h"
 #include "base/version.h"
 #include "server/api/maintenance/http_routes.h"
@@ -89,7 +89,7 @@ std::vector<HttpRoute> PageRoutes(const std::string& console) {
 
 size_t IoLanesOf(const ServerConfig& config) {
   if (config.io_lanes >= 0) return static_cast<size_t>(config.io_lanes);
-  return DefaultIoLanes(std::thread::hardware_concurrency());
+  return DefaultIoLanes(UsableCores());
 }
 
 std::string AdviceOnDescriptors(const DescriptorPlan& plan) {

@@ -7,7 +7,7 @@
 #include <utility>
 #include <vector>
 
-#include "base/net/memory_limit.h"
+#include "base/net/container_limits.h"
 #include "server/audit/audit_output.h"
 #include "server/auth/simple_tokens.h"
 #include "server/auth/token_options.h"
@@ -28,6 +28,7 @@ raft::CoreConfig CoreConfigOf(const ServerConfig& config, raft::NodeId id) {
   core.election_timeout = Milliseconds(config.election_timeout_ms);
   core.tail_entries_max = static_cast<uint64_t>(config.snapshot_catchup_entries);
   core.leader_priority = static_cast<uint32_t>(config.leader_priority);
+  core.campaigns_early = config.initial_election_tick_advance;
   return core;
 }
 

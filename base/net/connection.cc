@@ -22,6 +22,9 @@ namespace {
 constexpr size_t kCompactBytes = 64 << 10;
 // An emptied buffer larger than this gives its memory back.
 constexpr size_t kKeepCapacity = 512 << 10;
+// A connection that sends less often keeps only a small buffer, because there may be thousands.
+constexpr Duration kQuietAfter = Milliseconds(50);
+constexpr size_t kQuietCapacity = 1 << 10;
 
 }  // namespace
 
@@ -121,9 +124,9 @@ bool Connection::HasUnreadInput() const {
 void Connection::KeepAlive() {
   if (stream_ == nullptr) return;
   const int on = 1;
-  const int silence_seconds = 60;
+  const int silence_seconds = 30;
   const int interval_seconds = 15;
-  const int probes = 4;
+  const int probes = 6;
   // Fails for Unix sockets, whose peer cannot vanish unnoticed.
   const auto set = [fd = stream_->fd()](int level, int option, const int& value) {
     (void)setsockopt(fd, level, option, &value, sizeof(value));
@@ -209,7 +212,8 @@ bool Connection::Flush() {
   if (!blocked_) {
     sent_ = 0;
     output_.clear();
-    const size_t kept = above_high_mark_ ? kKeepCapacity : options_.idle_output_capacity;
+    size_t kept = above_high_mark_ ? kKeepCapacity : options_.idle_output_capacity;
+    if (loop_->Now() - std::exchange(emptied_, loop_->Now()) > kQuietAfter) kept = kQuietCapacity;
     if (output_.capacity() > kept) std::string().swap(output_);
     if (closing_ && input_ended_) return Fail(absl::OkStatus());
     if (closing_ && !std::exchange(output_shut_, true)) stream_->EndOutput();

@@ -92,8 +92,7 @@ class Connection : private IoHandler, private TurnEndListener {
   // Returns true if the connection is reading and the kernel has input for it.
   bool HasUnreadInput() const;
 
-  // Has the kernel ask a silent peer whether it is still there, for a protocol without pings of its
-  // own: the connection of one that has vanished fails after a minute or two.
+  // Enables TCP keepalive, so that an idle connection fails two minutes after its peer vanishes.
   void KeepAlive();
 
   // Delivers nothing more, sends what is queued, tells the peer and waits for its end so that no
@@ -121,6 +120,7 @@ class Connection : private IoHandler, private TurnEndListener {
  private:
   void OnReady(IoEvents events) override;
   void OnTurnEnd() override;
+  bool HoldsMuchMemory() const override { return queued_bytes() >= 8 << 10; }
 
   // Each may end with the connection destroyed, and then returns false.
   bool ReadOnce();
@@ -161,6 +161,7 @@ class Connection : private IoHandler, private TurnEndListener {
   bool watch_readable_ = true;  // what the loop was told last
   bool watch_writable_ = false;
   TimerId close_timer_ = 0;
+  Instant emptied_;  // when the output was last sent completely
   uint64_t bytes_received_ = 0;
   uint64_t bytes_sent_ = 0;
   bool* destroyed_ = nullptr;  // set by the destructor for the callback under way

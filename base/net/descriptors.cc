@@ -1,5 +1,6 @@
 #include "base/net/descriptors.h"
 
+#include <poll.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
 
@@ -57,5 +58,10 @@ DescriptorPlan DescriptorsOfThisProcess() {
 }
 
 bool ShutDownSocket(int fd) { return ::shutdown(fd, SHUT_RDWR) == 0; }
+
+bool PeerHasClosed(int fd) {
+  pollfd watched{.fd = fd, .events = POLLRDHUP, .revents = 0};
+  return ::poll(&watched, 1, 0) > 0;
+}
 
 }  // namespace conclave::server

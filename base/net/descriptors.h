@@ -28,5 +28,7 @@ DescriptorPlan DescriptorsOfThisProcess();
 // Ends a connection from any thread. Its owner sees the end of input, and still has to close `fd`.
 // Returns false if the socket is not connected.
 bool ShutDownSocket(int fd);
+// Returns true if the other end has closed the connection, even if input is still unread.
+bool PeerHasClosed(int fd);
 
 }  // namespace conclave::server

@@ -186,15 +186,22 @@ bool EventLoop::RunPosted() {
 }
 
 bool EventLoop::RunTurnEnd() {
+  const auto run = [](TurnEndListener*& slot) {
+    TurnEndListener* const listener = std::exchange(slot, nullptr);
+    if (listener == nullptr) return;
+    listener->armed_ = false;
+    listener->OnTurnEnd();
+  };
   const bool armed = !turn_end_.empty();
   for (int round = 0; round < kRoundsPerTurn && !turn_end_.empty(); ++round) {
     turn_end_running_.swap(turn_end_);
     // By index: a listener may be destroyed by an earlier one, which leaves nullptr in its place.
     for (size_t i = 0; i < turn_end_running_.size(); ++i) {
-      TurnEndListener* listener = std::exchange(turn_end_running_[i], nullptr);
-      if (listener == nullptr) continue;
-      listener->armed_ = false;
-      listener->OnTurnEnd();
+      const size_t armed_before = turn_end_.size();
+      run(turn_end_running_[i]);
+      for (size_t j = armed_before, end = turn_end_.size(); j < end; ++j) {
+        if (turn_end_[j] != nullptr && turn_end_[j]->HoldsMuchMemory()) run(turn_end_[j]);
+      }
     }
     turn_end_running_.clear();
   }

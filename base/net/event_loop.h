@@ -51,6 +51,9 @@ class TurnEndListener {
 
   // May destroy the listener.
   virtual void OnTurnEnd() = 0;
+  // Returns true to run directly after the listener that armed this one. A broadcast then needs one
+  // output buffer at a time, instead of one for each connection.
+  virtual bool HoldsMuchMemory() const { return false; }
 
  private:
   friend class EventLoop;

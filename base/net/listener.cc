@@ -17,7 +17,8 @@ namespace conclave::server {
 
 namespace {
 
-constexpr int kBacklog = 1024;
+// The kernel lowers this to net.core.somaxconn. A client that finds the queue full loses a second.
+constexpr int kBacklog = 65535;
 // Accepted between two looks at the other sockets.
 constexpr int kAcceptBatch = 64;
 // How long to leave connections in the backlog when there is no room for them.

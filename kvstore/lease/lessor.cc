@@ -26,6 +26,12 @@ constexpr uint64_t kSignBit = uint64_t{1} << 63;
 // 7).
 constexpr size_t kExpiriesPerSecondMax = 750;
 
+// A fleet is still reconnecting if this many inherited leases get their first renewal within a
+// second, each after half of its TTL. The others then last for kFleetGrace more.
+constexpr size_t kLateRenewalsOfFleet = 20;
+constexpr Duration kFleetGrace = Seconds(3);
+constexpr Duration kFleetWaitMax = Seconds(60);  // since the Promote
+
 // Of a TTL, until a lease is due for its first checkpoint, and from one to the next.
 constexpr int64_t kFirstStepOfTtl = 2;
 constexpr int64_t kStepOfTtl = 16;
@@ -406,8 +412,27 @@ absl::StatusOr<int64_t> Lessor::Renew(int64_t id, Instant now) {
   const bool expiring = Expiring(id, now) && !SEEDED_BUG(kExpiringLeaseRenewed);
   if (found == leases_.end() || expiring) return ErrLeaseNotFound();
   Lease& lease = found->second;
+  const bool is_late = lease.taken_over && now - promoted_at_ > Seconds(lease.ttl_seconds) / 2;
   SetEnd(id, lease, Later(now, Seconds(lease.ttl_seconds)));
+  if (is_late) CountLateRenewal(now);
   return lease.ttl_seconds;
+}
+
+void Lessor::CountLateRenewal(Instant now) {
+  if (now - late_since_ >= Seconds(1)) {
+    late_since_ = now;
+    late_renewals_ = 0;
+  }
+  if (++late_renewals_ != kLateRenewalsOfFleet) return;
+  const Instant until = std::min(now + kFleetGrace, promoted_at_ + kFleetWaitMax);
+  for (auto next = by_due_.begin(); next != by_due_.end() && next->first < until;) {
+    const int64_t id = next++->second;
+    Lease& lease = leases_.at(id);
+    // The revoke of a lease that has run out may be under way.
+    if (!lease.taken_over || lease.expiry <= now || lease.due != lease.expiry) continue;
+    lease.expiry = until;
+    SetDue(id, lease, until);
+  }
 }
 
 std::optional<int64_t> Lessor::Remaining(int64_t id, Instant now) const {

@@ -232,6 +232,8 @@ class Lessor {
   void SetLook(int64_t id, Lease& lease, Instant look);
   // When its next checkpoint is due; kNever if it is to run out without.
   Instant CheckpointDue(int64_t id, const Lease& lease) const;
+  // Extends the inherited leases while many clients are still reconnecting.
+  void CountLateRenewal(Instant now);
   // All clocks stand still until the next Promote.
   void StopClocks();
 
@@ -243,6 +245,8 @@ class Lessor {
   absl::flat_hash_set<int64_t> under_way_;  // their checkpoints, taken together
   CheckpointPace pace_;
   Instant promoted_at_;
+  Instant late_since_;
+  size_t late_renewals_ = 0;  // since then
   uint64_t newest_grant_ = 0;
   uint64_t batch_number_ = 1;  // of the pending batch
   bool promoted_ = false;

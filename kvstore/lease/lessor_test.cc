@@ -358,5 +358,29 @@ TEST_F(LessorTest, NeverExpiresBeforeTheTtlAndAlwaysAfterIt) {
   }
 }
 
+TEST_F(LessorTest, InheritedLeasesLastWhileAFleetReconnectsForAMinuteAtMost) {
+  for (int id = 1; id <= 2000; ++id) Grant(id, 10);
+  lessor_->Promote(At(0), Duration(0));
+  int64_t id = 2000;
+  for (int second = 6; second < 60; ++second) {
+    for (int i = 0; i < 20; ++i) ASSERT_TRUE(lessor_->Renew(id--, At(second)).ok()) << second;
+    EXPECT_FALSE(lessor_->Expiring(1, At(second)));
+    EXPECT_TRUE(lessor_->Expiring(1, At(std::max(10, second + 3))));
+    EXPECT_TRUE(lessor_->Expiring(2000, At(16))) << "a renewed lease gains nothing";
+  }
+  EXPECT_TRUE(lessor_->Expiring(1, At(60)));
+}
+
+TEST_F(LessorTest, TimelyOrFewRenewalsExtendNoOtherLease) {
+  for (int id = 1; id <= 200; ++id) Grant(id, id == 1 ? 6 : 10);
+  lessor_->Promote(At(0), Duration(0));
+  for (int id = 100; id <= 200; ++id) ASSERT_TRUE(lessor_->Renew(id, At(5)).ok());
+  EXPECT_TRUE(lessor_->Expiring(1, At(6)));
+  for (int id = 81; id <= 200; ++id) ASSERT_TRUE(lessor_->Renew(id, At(9)).ok());
+  EXPECT_TRUE(lessor_->Expiring(2, At(10)));
+  ASSERT_TRUE(lessor_->Renew(80, At(9)).ok());
+  EXPECT_THAT(Expired(At(10)), ElementsAre(1)) << "a lease that has run out is not revived";
+}
+
 }  // namespace
 }  // namespace conclave::kv

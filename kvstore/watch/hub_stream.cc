@@ -51,6 +51,7 @@ void HubStream::Create(const WatchCreate& create) {
   watcher->progress_notify = create.progress_notify;
   watcher->prev_kv = create.prev_kv;
   watcher->fragment = create.fragment;
+  watcher->progress_after_events = create.progress_after_events;
   watcher->no_put = create.no_put;
   watcher->no_delete = create.no_delete;
   watcher->next_revision = create.start_revision == 0 ? StoreRevision() + 1 : create.start_revision;
@@ -180,7 +181,8 @@ void HubStream::SendEvents(Watcher* watcher, int64_t header_revision,
   WatchMessage message{.watch_id = watcher->id,
                        .header_revision = header_revision,
                        .encoded_events = encoded_events,
-                       .event_count = event_count};
+                       .event_count = event_count,
+                       .progress_follows = watcher->progress_after_events};
   if (NeedsFragments(*watcher, encoded_events.size())) return SendFragments(std::move(message));
   sink_->Send(std::move(message));
 }

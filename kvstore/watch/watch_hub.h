@@ -41,6 +41,7 @@ struct WatchMessage {
   // in earlier and in later parts. Nothing else is sent on the stream between the parts.
   size_t bytes_before = 0;
   size_t bytes_after = 0;
+  bool progress_follows = false;  // WatchCreate::progress_after_events; the sink requests it
 };
 
 // Where a stream's responses go: implemented by server/api over one gRPC stream.
@@ -83,6 +84,7 @@ struct WatchCreate {
   bool no_put = false;
   bool no_delete = false;
   int64_t watch_id = 0;  // 0: the stream assigns
+  bool progress_after_events = false;
 };
 
 class HistoryView;

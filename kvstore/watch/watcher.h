@@ -41,6 +41,7 @@ struct Watcher {
   bool progress_notify = false;
   bool prev_kv = false;
   bool fragment = false;
+  bool progress_after_events = false;
   bool no_put = false;
   bool no_delete = false;
 

@@ -59,7 +59,10 @@ void CountVote(CoreState& state, NodeId voter, bool granted) {
     case VoteResult::kPending:
       return;
     case VoteResult::kWon:
-      if (!candidate.pre_vote) return BecomeLeader(state);
+      if (!candidate.pre_vote) {
+        state.campaign_timeout = state.config.election_timeout;
+        return BecomeLeader(state);
+      }
       if (CanLead(state)) return StartElection(state, /*transfer=*/false);
       return BecomeFollower(state, state.term, kNoNode);  // its disk has come to stall meanwhile
     case VoteResult::kLost:  // a new attempt comes with the election timer

@@ -154,6 +154,9 @@ Core::Core(const CoreConfig& config, RecoveredState recovered, uint64_t seed, In
   CHECK(config.heartbeat_interval > Duration(0));
   CHECK(config.heartbeat_interval < config.election_timeout);
   CHECK(config.append_entries_max > 0);
+  if (config.campaigns_early && state_->term > Term(0)) {
+    state_->campaign_timeout = config.heartbeat_interval;
+  }
   ResetElectionTimer(*state_);
   if (IsOnlyVoter(*state_)) state_->election_at = now;  // nobody else to wait for
 }

@@ -50,6 +50,8 @@ struct CoreConfig {
   size_t tail_bytes_max = 64 << 20;
   // A leader hands over to a voter of a higher one that is well and has caught up (transfer.h).
   uint32_t leader_priority = 0;
+  // After a restart, asks for pre-votes without waiting for an election timeout (raft-core.md).
+  bool campaigns_early = false;
   friend bool operator==(const CoreConfig&, const CoreConfig&) = default;
 };
 

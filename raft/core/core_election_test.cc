@@ -47,5 +47,48 @@ TEST(SingleVoterTest, LeadsAtOnceButNotBeforeItsVoteIsDurable) {
   EXPECT_EQ(cluster.NextDeadline(), kNever) << "nobody to keep in touch with";
 }
 
+// Returns a cluster whose members campaign early, and in which member 1 leads.
+std::unique_ptr<TestCluster> EarlyCluster(uint64_t seed) {
+  TestCluster::Options options;
+  options.seed = seed;
+  options.config.campaigns_early = true;
+  auto cluster = std::make_unique<TestCluster>(options);
+  cluster->Elect(k1);
+  return cluster;
+}
+
+TEST(EarlyCampaignTest, ElectsSoonAfterAMajorityIsUpWhicheverLogIsLonger) {
+  for (uint64_t seed = 1; seed <= 24; ++seed) {
+    const auto cluster = EarlyCluster(seed);
+    cluster->Crash(k3);
+    cluster->Propose(k1, "missed by member 3");
+    cluster->Settle();
+    cluster->Crash(k1);
+    cluster->Crash(k2);
+    cluster->Restart(seed % 2 == 0 ? k2 : k3);
+    cluster->RunFor(Seconds(seed % 3 == 0 ? 0 : 30));
+    cluster->Restart(seed % 2 == 0 ? k3 : k2);
+    cluster->RunFor(Milliseconds(300));
+    EXPECT_EQ(cluster->Leader(), k2) << seed;
+    EXPECT_THAT(cluster->problems(), IsEmpty());
+  }
+}
+
+TEST(EarlyCampaignTest, DoesNotDisturbALeaderAndEndsWithItsFirstMessage) {
+  const auto cluster = EarlyCluster(1);
+  const Term term = cluster->status(k1).term;
+  cluster->Crash(k3);
+  cluster->Cut(k1, k3);
+  cluster->Restart(k3);
+  cluster->RunFor(Milliseconds(250));
+  EXPECT_EQ(cluster->status(k3).role, RoleName::kPreCandidate);
+  cluster->Heal();
+  cluster->RunFor(Milliseconds(200));
+  cluster->Cut(k1, k3);
+  cluster->RunFor(Milliseconds(800));
+  EXPECT_EQ(cluster->status(k3).leader, k1);
+  EXPECT_EQ(cluster->status(k1).term, term);
+}
+
 }  // namespace
 }  // namespace conclave::raft

@@ -30,14 +30,15 @@ void BecomeFollower(CoreState& state, Term term, NodeId leader) {
                         .round_echoed = 0,
                         .reads = {}};
   CHECK(state.term == term && state.LeaderId() == leader);
+  if (leader != kNoNode) state.campaign_timeout = state.config.election_timeout;
   ResetElectionTimer(state);
 }
 
 void ResetElectionTimer(CoreState& state) {
-  const auto timeout = static_cast<uint64_t>(state.config.election_timeout.count());
+  const auto timeout = static_cast<uint64_t>(state.campaign_timeout.count());
   CHECK(timeout > 0);
   state.election_at = state.now + Duration(timeout + state.random.Below(timeout));
-  CHECK(state.election_at >= state.now + state.config.election_timeout);
+  CHECK(state.election_at >= state.now + state.campaign_timeout);
 }
 
 void HearLeader(CoreState& state, NodeId leader) {
@@ -228,6 +229,8 @@ void OnFollowerWoke(CoreState& state) {
   CHECK(state.leader() == nullptr);
   ExpireReads(state);
   if (state.now < state.election_at) return;
+  // Early attempts get ever more time, because a round trip or a sync may be slow.
+  state.campaign_timeout = std::min(state.campaign_timeout * 5 / 4, state.config.election_timeout);
   if (CanLead(state)) return StartPreVote(state);
   // Who does not campaign only stops to believe in its leader.
   SIM_REACHED("raft.follower.gave_leader_up");

@@ -145,6 +145,8 @@ class CoreState {
 
   Role role;
   Instant election_at = kNever;
+  // CoreConfig::election_timeout, or less between a restart and the first known leader.
+  Duration campaign_timeout = config.election_timeout;
   Term last_pre_vote;       // the latest that this run has asked pre-votes for
   Instant doubted_until{};  // lost_entries.h
 

@@ -1,5 +1,7 @@
 #include "raft/core/votes.h"
 
+#include <algorithm>
+
 #include "base/check.h"
 #include "base/probe.h"
 #include "base/seeded_bug.h"
@@ -30,6 +32,11 @@ void AnswerPreVote(CoreState& state, NodeId from, Term term, bool up_to_date) {
   // A grant carries the term it is for. A refusal carries our own, so that a candidate that is
   // behind catches up.
   if (granted) state.messages.back().term = term;
+  // The sender may have just completed a quorum, in which only this member can win.
+  const bool in_election = state.candidate() != nullptr && !state.candidate()->pre_vote;
+  if (state.config.campaigns_early && !up_to_date && state.LeaderId() == kNoNode && !in_election) {
+    state.election_at = std::min(state.election_at, state.now + state.config.heartbeat_interval);
+  }
 }
 
 void AnswerVote(CoreState& state, NodeId from, bool up_to_date) {

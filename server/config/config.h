@@ -39,6 +39,7 @@ struct ServerConfig {
   std::vector<Url> listen_client_urls = {{"http", "localhost", 2379, ""}};
   std::vector<Url> listen_client_http_urls;  // HTTP routes without gRPC
   bool socket_reuse_port = false;
+  bool initial_election_tick_advance = true;
   bool memory_mlock = false;
   int64_t quota_backend_bytes = 0;  // see QuotaBytesOf
   int64_t max_txn_ops = 128;

@@ -31,7 +31,6 @@ Http1Session::Http1Session(const ServerContext* context, Connection* connection)
       peer_(PeerOf(*connection)),
       account_(context->request_memory, connection,
                {.set_waiting = [this](bool) { UpdateTimer(true); }, .evict = [this] { Evict(); }}) {
-  connection->KeepAlive();
 }
 
 Http1Session::~Http1Session() {

@@ -15,17 +15,33 @@ namespace {
 constexpr size_t kCompactBytes = 64 << 10;
 // A part of this size is kept as it came.
 constexpr size_t kLargePartBytes = 64 << 10;
+// An emptied buffer above this size is freed, because most open streams are idle.
+constexpr size_t kEmptyCapacityMax = 4 << 10;
 
 void WritePrefix(size_t size, char* prefix) {
   CHECK(size <= UINT32_MAX);
   for (size_t i = 0; i < 4; ++i) prefix[1 + i] = static_cast<char>(size >> (24 - 8 * i) & 0xff);
 }
 
+// Returns `part`, in the same memory as this thread's previous part if that is equal.
+std::shared_ptr<const std::string> SharePart(std::string part) {
+  thread_local std::shared_ptr<const std::string> previous;
+  if (previous == nullptr || *previous != part) {
+    previous = std::make_shared<const std::string>(std::move(part));
+  }
+  return previous;
+}
+
 }  // namespace
 
 OutputQueue::OutputQueue(std::string buffer) : buffer_(std::move(buffer)) { buffer_.clear(); }
 
+void OutputQueue::Unshare() {
+  if (shared_ != nullptr) buffer_.append(*std::exchange(shared_, nullptr));
+}
+
 std::string& OutputQueue::Back() {
+  Unshare();
   // Appending to a large part would double its memory.
   if (!parts_.empty() && parts_.back().size() >= kLargePartBytes) parts_.emplace_back();
   if (!parts_.empty()) return parts_.back();
@@ -71,7 +87,11 @@ void OutputQueue::AppendPrefix(size_t size) {
 void OutputQueue::AppendPart(std::string part) {
   const bool first = size_ == 0;
   size_ += part.size();
-  if (part.size() < kLargePartBytes) {
+  Unshare();
+  if (parts_.empty() && taken_ == 0 && part.size() > kEmptyCapacityMax &&
+      part.size() < kLargePartBytes) {
+    shared_ = SharePart(std::move(part));
+  } else if (part.size() < kLargePartBytes) {
     Back().append(part);
   } else if (first) {
     buffer_ = std::move(part);
@@ -80,12 +100,14 @@ void OutputQueue::AppendPart(std::string part) {
   }
 }
 
-std::string_view OutputQueue::Front(size_t size) const {
+std::string_view OutputQueue::Front(size_t size) {
+  Unshare();
   return std::string_view(buffer_).substr(taken_, size);
 }
 
 void OutputQueue::Take(size_t size) {
   CHECK(size <= size_);
+  Unshare();
   size_ -= size;
   taken_ += size;
   while (taken_ >= buffer_.size() && !parts_.empty()) {
@@ -94,13 +116,14 @@ void OutputQueue::Take(size_t size) {
     parts_.erase(parts_.begin());
   }
   if (size_ > 0) return;
-  if (buffer_.capacity() > kLargePartBytes) std::string().swap(buffer_);
+  if (buffer_.capacity() > kEmptyCapacityMax) std::string().swap(buffer_);
   buffer_.clear();
   taken_ = 0;
 }
 
 std::string OutputQueue::Release() {
   taken_ = size_ = 0;
+  shared_ = nullptr;
   parts_.clear();
   buffer_.clear();
   return std::move(buffer_);

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstddef>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -27,7 +28,7 @@ class OutputQueue {
 
   size_t size() const { return size_; }
   // The first bytes, at most `size`; none only if there are none.
-  std::string_view Front(size_t size) const;
+  std::string_view Front(size_t size);
   // Drops the first `size` bytes.
   void Take(size_t size);
 
@@ -35,6 +36,8 @@ class OutputQueue {
   std::string Release();
 
  private:
+  // Moves `shared_` to the end of the buffer.
+  void Unshare();
   // What is to be appended goes here.
   std::string& Back();
   // Appends a message that `write` writes to the string it gets; returns its size.
@@ -42,6 +45,9 @@ class OutputQueue {
   size_t AppendFramed(Writer write);
 
   std::string buffer_;
+  // The last part, until it is needed. A watch event is queued for all its streams before any is
+  // sent.
+  std::shared_ptr<const std::string> shared_;
   std::vector<std::string> parts_;  // after the buffer, which each becomes in its turn
   size_t taken_ = 0;                // of the buffer
   size_t size_ = 0;                 // of all that is left

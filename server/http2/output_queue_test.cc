@@ -2,8 +2,10 @@
 
 #include <gtest/gtest.h>
 
+#include <array>
 #include <string>
 
+#include "base/random.h"
 #include "google/protobuf/wrappers.pb.h"
 
 namespace conclave::server {
@@ -99,6 +101,27 @@ TEST(OutputQueue, ReleasesItsBufferEmptyWithItsCapacity) {
   const std::string buffer = queue.Release();
   EXPECT_TRUE(buffer.empty());
   EXPECT_GE(buffer.capacity(), 1000u);
+}
+
+TEST(OutputQueue, KeepsTheOrderOfPartsThatOtherQueuesShare) {
+  Random random(1);
+  std::array<OutputQueue, 2> queues{OutputQueue(""), OutputQueue("")};
+  std::array<std::string, 2> expected;
+  for (int step = 0; step < 2000; ++step) {
+    const size_t i = random.Below(2);
+    const size_t size = std::array{10, 20'000, 20'000, 70'000}[random.Below(4)];
+    if (random.Below(3) == 0) {
+      const std::string part(size, "ab"[random.Below(2)]);
+      queues[i].AppendPart(part);
+      expected[i] += part;
+    } else {
+      const std::string_view front = queues[i].Front(size);
+      ASSERT_TRUE(expected[i].starts_with(front) && front.empty() == expected[i].empty());
+      expected[i].erase(0, front.size());
+      queues[i].Take(front.size());
+    }
+    ASSERT_EQ(queues[i].size(), expected[i].size());
+  }
 }
 
 }  // namespace

@@ -33,6 +33,7 @@ ServerConnection::ServerConnection(Http2Server* server, const ServerContext* con
       slot_(std::move(socket.slot)),
       offered_http1_(socket.stream->offered_http1()),
       connection_(context->loop, std::move(socket.stream), this, OptionsOf(*context)) {
+  connection_.KeepAlive();
   if (context_->request_memory != nullptr) {
     connection_.SetReadLimit(context_->request_memory->read_limit());
   }

@@ -8,7 +8,7 @@ void UnfinishedStreams::Add(int32_t stream_id) {
   streams_.push_back(stream_id);
   if (streams_.size() <= kRememberedMax) return;
   forgotten_up_to_ = std::max(forgotten_up_to_, streams_.front());
-  streams_.pop_front();
+  streams_.erase(streams_.begin());
 }
 
 bool UnfinishedStreams::LetsPass(int32_t stream_id, bool ends) {

@@ -5,7 +5,7 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <deque>
+#include <vector>
 
 namespace conclave::server {
 
@@ -19,7 +19,7 @@ class UnfinishedStreams {
   [[nodiscard]] bool LetsPass(int32_t stream_id, bool ends);
 
  private:
-  std::deque<int32_t> streams_;
+  std::vector<int32_t> streams_;
   int32_t forgotten_up_to_ = 0;
 };
 

@@ -8,4 +8,4 @@ conclave_library(conclave_raft_tls SOURCES raft_tls.cc DEPS conclave_raft_librar
 conclave_raft_user_target(raft_tls conclave_raft_tls)
 
 conclave_test(tls_test SOURCES certificates_test.cc context_test.cc security_test.cc stream_test.cc test_authority.cc
-  expiry_test.cc member_certificate_test.cc raft_tls_test.cc DEPS conclave_raft_tls ASAN)
+  expiry_test.cc handshake_lane_test.cc member_certificate_test.cc raft_tls_test.cc DEPS conclave_raft_tls ASAN)

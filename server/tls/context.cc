@@ -102,6 +102,17 @@ Expiry EarliestExpiry(const std::vector<CertificatePtr>& certificates) {
   return *std::ranges::min_element(all, {}, &Expiry::time);
 }
 
+// Adds the intermediate CAs of the CA file to a certificate that has no chain. OpenSSL would
+// otherwise find and verify them in every handshake, and send the root too.
+void CompleteOwnChain(SSL_CTX* context) {
+  STACK_OF(X509)* chain = nullptr;
+  SSL_CTX_get0_chain_certs(context, &chain);
+  if (chain != nullptr) return;
+  SSL_CTX_build_cert_chain(context,
+                           SSL_BUILD_CHAIN_FLAG_NO_ROOT | SSL_BUILD_CHAIN_FLAG_IGNORE_ERROR);
+  ERR_clear_error();
+}
+
 // Go knows this one without its end.
 std::string FullName(const std::string& name) {
   return name.ends_with("_CHACHA20_POLY1305") ? name + "_SHA256" : name;
@@ -150,6 +161,7 @@ absl::StatusOr<std::shared_ptr<const TlsContext>> TlsContext::Make(const TlsSett
     made->trust_->SetRevoked(made->revoked_.Entries());
   }
   if (!status.ok()) return status;
+  CompleteOwnChain(context);
   made->SetRules();
   return made;
 }

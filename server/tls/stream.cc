@@ -121,6 +121,7 @@ TlsStream::Progress TlsStream::Handshake() {
   if (!progress.done) return progress;
   // Not before: what is read ahead would be missed by whoever watches the socket from now on.
   SSL_set_read_ahead(ssl_.get(), 1);
+  std::string().swap(sealed_);
   if (SSL_get_verify_mode(ssl_.get()) != SSL_VERIFY_NONE) {
     if (X509* const certificate = SSL_get0_peer_certificate(ssl_.get()); certificate != nullptr) {
       peer_certificate_ = NamesOf(certificate);

@@ -40,6 +40,8 @@ class TlsStream final : public ByteStream {
   // Seals with another key from now on, if the version can. Done by itself after so many bytes that
   // one should not see more of them (RFC 8446 section 5.5).
   void RenewKey();
+  // Returns true for the end that has dialled.
+  bool dials() const { return SSL_is_server(ssl_.get()) == 0; }
   // Whether the other end has sent anything.
   bool heard() const { return heard_; }
   // Returns the expiry of the other end's certificate. Requires a peer_certificate().

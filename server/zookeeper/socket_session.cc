@@ -94,7 +94,6 @@ class SocketSession final : public ProtocolHandler {
  public:
   SocketSession(const SocketContext* context, server::Connection* socket)
       : context_(*context), socket_(*socket), call_(std::make_shared<SocketCall>(socket)) {
-    socket_.KeepAlive();
     RestartTimer();
   }
   ~SocketSession() override {

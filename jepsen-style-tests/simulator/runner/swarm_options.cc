@@ -36,6 +36,7 @@ void DrawRaft(Random random, MemberOptions& member) {
   core.apply_bytes_max = OneOf<size_t>(random, {128, 4 << 10, 4 << 20});
   member.segment_bytes = OneOf<size_t>(random, {4 << 10, 8 << 10, 32 << 10, 128 << 10});
   member.node.log_keeper.entries_max = OneOf<uint64_t>(random, {2, 10, 10, 50, 1000});
+  core.campaigns_early = Chance(random, 50);
 }
 
 // Of a snapshot: it is made, and written, on lanes where each task takes as long as a flush.

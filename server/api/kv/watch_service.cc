@@ -33,6 +33,7 @@ kv::WatchCreate FromRequest(WatchCreateRequest& request) {
   create.prev_kv = request.prev_kv();
   create.fragment = request.fragment();
   create.watch_id = request.watch_id();
+  create.progress_after_events = request.progress_after_events();
   for (int filter : request.filters()) {
     create.no_put |= filter == WatchCreateRequest::NOPUT;
     create.no_delete |= filter == WatchCreateRequest::NODELETE;
@@ -80,6 +81,7 @@ constexpr char kCanceledTag = kv::WireTag(4, kv::kVarintWire);
 constexpr char kCompactRevisionTag = kv::WireTag(5, kv::kVarintWire);
 constexpr char kCancelReasonTag = kv::WireTag(6, kv::kLengthDelimitedWire);
 constexpr char kFragmentTag = kv::WireTag(7, kv::kVarintWire);
+constexpr std::string_view kProgressFollows = "\xa0\x06\x01";  // field 100 is true
 
 // A watch is authorized when it is created, and again after every change of users or permissions.
 // While a creation is being authorized, later messages wait, because they are answered in order.
@@ -233,6 +235,10 @@ class WatchCall : public StreamHandler, private kv::WatchSink {
       kv::AppendBytesField(kCancelReasonTag, message.cancel_reason, bytes_);
     }
     kv::AppendNumberField(kFragmentTag, message.fragment, bytes_);
+    if (message.progress_follows) {
+      bytes_ += kProgressFollows;
+      SendProgressSoon();
+    }
     const std::string_view events = message.encoded_events;
     if (message.bytes_after > 0 || events.size() > kWholeEventBytesMax) {
       call_->BeginMessage(bytes_.size() + events.size() + message.bytes_after);
@@ -241,6 +247,16 @@ class WatchCall : public StreamHandler, private kv::WatchSink {
     }
     call_->SendJoined(bytes_, events);
     memory_.OnSent(bytes_.size() + events.size());
+  }
+
+  // Waits until the hub has served the stream's other watchers.
+  void SendProgressSoon() {
+    if (std::exchange(progress_due_, true)) return;
+    context_.node->lane()->Post([this, alive = alive_] {
+      if (!*alive) return;
+      progress_due_ = false;
+      stream_->RequestProgress();
+    });
   }
 
   void SendParts(std::string_view bytes) {
@@ -308,6 +324,7 @@ class WatchCall : public StreamHandler, private kv::WatchSink {
   TimerId grant_timer_ = 0;
   std::unique_ptr<kv::WatchStream> stream_;
   bool judging_ = false;
+  bool progress_due_ = false;
   bool any_create_ = false;
   // Requests that arrived while judging_, before reading paused, with their sizes in bytes.
   std::deque<std::pair<WatchRequest, size_t>> waiting_;

@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 
+#include "base/probe.h"
 #include "kvstore/errors.h"
 #include "kvstore/validate.h"
 #include "server/api/common/leader_guard.h"
@@ -91,7 +92,18 @@ class KeepAliveCall : public StreamHandler, public std::enable_shared_from_this<
     if (!ParseRequest(call_, bytes, request)) return;
     waiting_.push_back(request);
     if (waiting_.size() == kWaitingMax) call_->PauseReading();
-    Advance();
+    Executor* const lane = context_.node->lane();
+    const Instant now = lane->Now();
+    const Duration silence = now - std::exchange(last_request_, now);
+    const bool is_routine =
+        request.id() == renewed_id_ && silence >= kRoutineSilenceMin && silence < renewed_ttl_ / 2;
+    renewed_id_ = 0;
+    if (!is_routine) return Advance();
+    SIM_REACHED("lease.renewal_batched");
+    lane->RunAt(now + kBatchPeriod - now.time_since_epoch() % kBatchPeriod,
+                [weak = weak_from_this()] {
+                  if (const auto self = weak.lock()) self->Advance();
+                });
   }
 
   void OnHalfClose() override {
@@ -109,6 +121,11 @@ class KeepAliveCall : public StreamHandler, public std::enable_shared_from_this<
   // Includes the responses that wait behind a slow renewal, such as that of a lease whose many keys
   // are being deleted. The stream's other leases must not expire meanwhile.
   static constexpr size_t kUnderWayMax = 16 << 10;
+  // A routine renewal waits for the end of this period, so that those of a fleet share one message
+  // to the leader and one quorum round. It repeats the stream's last renewal after a pause, while
+  // over half of the TTL is left.
+  static constexpr Duration kBatchPeriod = Milliseconds(50);
+  static constexpr Duration kRoutineSilenceMin = Seconds(1);
 
   using Response = std::optional<absl::StatusOr<LeaseKeepAliveResponse>>;
 
@@ -180,6 +197,10 @@ class KeepAliveCall : public StreamHandler, public std::enable_shared_from_this<
     absl::StatusOr<LeaseKeepAliveResponse> response = std::move(**under_way_.front());
     under_way_.pop_front();
     if (!response.ok()) return Finish(response.status());
+    if (under_way_.empty() && waiting_.empty()) {
+      renewed_id_ = response->id();
+      renewed_ttl_ = Seconds(response->ttl());
+    }
     context_.node->FillHeader(response->mutable_header());
     call_->Send(*response);
   }
@@ -194,6 +215,9 @@ class KeepAliveCall : public StreamHandler, public std::enable_shared_from_this<
   std::deque<LeaseKeepAliveRequest> waiting_;
   std::deque<std::shared_ptr<Response>> under_way_;
   size_t renewing_ = 0;  // of those under way
+  Instant last_request_;
+  int64_t renewed_id_ = 0;  // the lease of the last request, once that is answered
+  Duration renewed_ttl_{};
   bool advancing_ = false;
   bool half_closed_ = false;
   bool finished_ = false;

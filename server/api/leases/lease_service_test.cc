@@ -305,5 +305,28 @@ TEST(KeepAliveTest, TheAnswerToAClientThatLeftGoesNowhere) {
   EXPECT_THAT(call->sent(), IsEmpty());
 }
 
+TEST(LeaseServiceTest, RoutineRenewalsAreBatchedButUrgentOnesAreNot) {
+  TestApi api;
+  api.Grant(10, 10);
+  const auto call = api.Start(0, kKeepAlive);
+  const auto slowest_of_renewals = [&](Duration pause) {
+    Duration slowest{};
+    for (int i = 0; i < 3; ++i) {
+      api.Run(pause);
+      KeepAlive(*call, 10);
+      Duration waited{};
+      for (; Answers(*call).empty() && waited < Seconds(1); waited += Milliseconds(1)) {
+        api.Run(Milliseconds(1));
+      }
+      slowest = std::max(slowest, waited);
+    }
+    return ToMilliseconds(slowest);
+  };
+  EXPECT_LE(slowest_of_renewals(Milliseconds(10)), 5);
+  EXPECT_THAT(slowest_of_renewals(Milliseconds(3010)),
+              testing::AllOf(testing::Gt(20), testing::Le(55)));
+  EXPECT_LE(slowest_of_renewals(Milliseconds(6010)), 5);
+}
+
 }  // namespace
 }  // namespace conclave::server
