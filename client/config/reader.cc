@@ -10,6 +10,7 @@
 #include "base/seeded_bug.h"
 #include "client/config/core_backend.h"
 #include "client/config/reader_state.h"
+#include "client/config/reading_watch.h"
 #include "client/core/patience.h"
 #include "client/documents/keys.h"
 #include "client/documents/schema/secrets.h"
@@ -26,15 +27,6 @@ constexpr Duration kReportAgain = Seconds(10);
 // The pause before a consumer is called again after a failure. It doubles each time.
 constexpr Duration kRetryFirst = Milliseconds(500);
 constexpr Duration kRetryMax = Seconds(30);
-
-std::vector<Keys> KeysOf(const internal::ConfigRequest& request) {
-  std::vector<Keys> keys{DocumentKey(request.name), SchemaKey(request.name),
-                         StageKey(request.name)};
-  for (const std::string& layer : request.layers) {
-    keys.emplace_back(LayersPrefix(request.name) + layer);
-  }
-  return keys;
-}
 
 }  // namespace
 
@@ -197,7 +189,8 @@ void Reader::State::Report(std::int64_t version, std::string_view what, std::str
                                          request.layers,
                                          name_shared,
                                          checked,
-                                         unhealthy_before}));
+                                         unhealthy_before}),
+                   /*may_wait=*/from_events && what == "applied");
 }
 
 std::unique_ptr<Reporter> Reader::State::MakeReporter() {
@@ -398,22 +391,24 @@ Co<void> Reader::State::Follow(std::shared_ptr<State> state) {
   CoreBackend backend(&self.core, core::kRepeatedCall);
   Reading reading;
   while (true) {
-    Co<absl::StatusOr<Reading>> read = Read(backend, self.request.name, self.request.layers);
-    absl::StatusOr<Reading> next = co_await read;
-    self.SetReadError(next.status());
-    if (!next.ok()) {
-      co_await self.core.Sleep(pause.Next());
-      continue;
+    if (!self.from_events) {
+      Co<absl::StatusOr<Reading>> read = Read(backend, self.request.name, self.request.layers);
+      absl::StatusOr<Reading> next = co_await read;
+      self.SetReadError(next.status());
+      if (!next.ok()) {
+        co_await self.core.Sleep(pause.Next());
+        continue;
+      }
+      pause.Reset();
+      if (SEEDED_BUG(kConfigReadInParts)) next->layers.swap(reading.layers);
+      reading = *std::move(next);
     }
-    pause.Reset();
-    if (SEEDED_BUG(kConfigReadInParts)) next->layers.swap(reading.layers);
-    reading = *std::move(next);
     if (watch == nullptr || watch->over()) {
-      watch = std::make_unique<core::KeyWatch>(&self.core, KeysOf(self.request), reading.revision,
-                                               &self.changed, core::KeyEvents::kAll);
+      watch = WatchReading(self.core, reading, self.request.layers, self.changed);
     }
     Co<bool> take = Take(state, reading);
     const bool reported = co_await take;
+    self.from_events = false;
     self.answered = true;
     self.settled.Set();
     Duration longest = reported ? Duration::max() : kReportAgain;
@@ -421,6 +416,8 @@ Co<void> Reader::State::Follow(std::shared_ptr<State> state) {
     retry = self.MayAcceptLater() ? std::min(2 * retry, kRetryMax) : kRetryFirst;
     Co<void> wait = WaitForChange(state, *watch, reading.revision, longest);
     co_await wait;
+    Co<bool> apply = ApplyEvents(self.core, *watch, self.changed, reading);
+    self.from_events = co_await apply;
   }
 }
 

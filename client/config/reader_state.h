@@ -80,8 +80,9 @@ struct Reader::State {
   std::optional<std::int64_t> requested_check;  // Stage::check, while the instance is in a stage
   std::int64_t passed_check = 0;
   bool answered = false;
-  absl::Status read_error;  // of the last read
-  Activation activation;    // the last one
+  bool from_events = false;  // set while a change that needed no read is taken
+  absl::Status read_error;   // of the last read
+  Activation activation;     // the last one
   std::uint64_t activator = 0;
   std::unique_ptr<Reporter> reporter;
   std::uint64_t follower = 0;

@@ -33,8 +33,14 @@ Reporter::~Reporter() {
   state_->name_check.reset();
 }
 
-void Reporter::Report(std::string text) {
+void Reporter::Report(std::string text, bool may_wait) {
   if (text == state_->text) return;
+  if (!may_wait) {
+    state_->due = {};
+  } else if (state_->stored == state_->number) {
+    state_->due =
+        core_->lane().Now() + Milliseconds(static_cast<int64_t>(core_->random().Between(500, 1000)));
+  }
   state_->text = std::move(text);
   ++state_->number;
   state_->changed.Set();
@@ -80,6 +86,7 @@ Co<void> Reporter::Run(Core& core, std::shared_ptr<State> state) {
       co_await state->changed.Wait();
       continue;
     }
+    while (core.lane().Now() < state->due) co_await state->changed.WaitUntil(state->due);
     Co<absl::Status> send = Send(core, *state);
     const absl::Status sent = co_await send;
     state->on_sent(sent);

@@ -26,8 +26,9 @@ class Reporter {
   Reporter(const Reporter&) = delete;
   Reporter& operator=(const Reporter&) = delete;
 
-  // In place of what was reported before, as soon as the store can be reached.
-  void Report(std::string text);
+  // In place of what was reported before, as soon as the store can be reached. With `may_wait`,
+  // it first pauses for up to a second, so that a fleet's reports do not delay its change.
+  void Report(std::string text, bool may_wait = false);
   // Whether the store has the last report; waits for it, but not for longer than this.
   Co<bool> Reported(Duration longest);
   // The last report, then the end of the key. DeadlineExceeded: the lease has to see to it.
@@ -42,6 +43,7 @@ class Reporter {
     std::function<void(bool)> on_name_checked;
     std::unique_ptr<NameCheck> name_check;  // of the stored key
     std::string text;
+    Instant due;              // of the text
     std::int64_t number = 0;  // of reports
     std::int64_t stored = 0;  // the last one that the store has
     std::shared_ptr<core::Lease> lease;

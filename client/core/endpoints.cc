@@ -11,6 +11,8 @@ namespace {
 
 // How long one endpoint has before the next is tried beside it.
 constexpr Duration kHeadStart = Milliseconds(250);
+// The longest pause after a connection ends.
+constexpr Duration kFirstPause = Milliseconds(10);
 
 }  // namespace
 
@@ -19,6 +21,7 @@ Endpoints::Endpoints(std::vector<std::string> endpoints, Transport* transport, E
     : transport_(transport),
       lane_(lane),
       connected_(std::move(connected)),
+      pace_(random.Stream("pace")),
       given_(lane),
       discovered_(lane) {
   for (size_t left = endpoints.size(); left > 1; --left) {
@@ -83,7 +86,14 @@ void Endpoints::StartDialling() {
   Rotation& second = OtherThan(*first_);
   if (second.endpoints.empty() || second.again.running()) return;
   second.held = true;
-  second.again.Start(kHeadStart, [this, &second] { DialNext(second); });
+  DialAfter(kHeadStart, second);
+}
+
+void Endpoints::DialAfter(Duration pause, Rotation& rotation) {
+  rotation.again.Start(pause, [this, &rotation, due = lane_->Now() + pause] {
+    const Duration more = pace_.Postponement(due, lane_->Now(), transport_->IsBusy());
+    more > Duration::zero() ? DialAfter(more, rotation) : DialNext(rotation);
+  });
 }
 
 void Endpoints::DialNext(Rotation& rotation) {
@@ -102,7 +112,7 @@ void Endpoints::DialNext(Rotation& rotation) {
                                 ? transport_->Connect(endpoint, told)
                                 : ConnectChecked(*transport_, lane_, endpoint, *check_, told);
   }
-  rotation.again.Start(kHeadStart, [this, &rotation] { DialNext(rotation); });
+  DialAfter(kHeadStart, rotation);
 }
 
 void Endpoints::OnState(uint64_t dial, const absl::Status& state) {
@@ -152,9 +162,9 @@ void Endpoints::OnFailure(uint64_t dial, const absl::Status& state) {
   dials_.erase(found);
   const auto of_rotation = [&](const auto& other) { return other.second.rotation == &rotation; };
   if (std::ranges::none_of(dials_, of_rotation)) {
-    rotation.again.Start(rotation.pause.Next(), [this, &rotation] { DialNext(rotation); });
+    DialAfter(pace_.Pause(rotation.pause.Next(), lane_->Now()), rotation);
   }
-  if (Rotation& other = OtherThan(rotation); other.held) DialNext(other);
+  if (Rotation& other = OtherThan(rotation); other.held) DialAfter(Duration::zero(), other);
   TellWaiters();
 }
 
@@ -169,6 +179,8 @@ void Endpoints::Drop(const std::shared_ptr<Link>& link, bool lost) {
     used_->next = static_cast<size_t>(at - used_->endpoints.begin()) + 1;
     // A member without a leader accepts connections at once, and must not get the head start.
     first_ = lost || discovered_.endpoints.empty() ? &given_ : &OtherThan(*used_);
+    pace_.OnDisconnected(lane_->Now());
+    DialAfter(pace_.Pause(kFirstPause, lane_->Now()), *first_);
     StartDialling();
   }
   left->Leave();

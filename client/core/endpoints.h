@@ -18,6 +18,7 @@
 
 #include "absl/status/status.h"
 #include "base/random.h"
+#include "client/core/dial_pace.h"
 #include "client/core/lane_tools.h"
 #include "client/core/link.h"
 #include "client/core/member_check.h"
@@ -49,6 +50,7 @@ class Endpoints {
     if (count() > 1) Leave(link);
   }
 
+  DialPace& pace() { return pace_; }
   const std::vector<std::string>& given() const { return given_.endpoints; }
   // Replaces the endpoints from the member list. The given ones stay.
   void SetDiscovered(const std::vector<std::string>& endpoints, std::optional<MemberCheck> check);
@@ -91,6 +93,7 @@ class Endpoints {
   }
   void Drop(const std::shared_ptr<Link>& link, bool lost);
   void StartDialling();
+  void DialAfter(Duration pause, Rotation& rotation);
   void DialNext(Rotation& rotation);
   void OnState(uint64_t dial, const absl::Status& state);
   void OnUp(uint64_t dial);
@@ -99,6 +102,7 @@ class Endpoints {
   Transport* const transport_;
   Executor* const lane_;
   const std::function<void(const std::shared_ptr<Link>&)> connected_;
+  DialPace pace_;
   Rotation given_;
   Rotation discovered_;
   Rotation* first_ = &given_;  // gets the head start

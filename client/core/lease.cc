@@ -61,11 +61,14 @@ void Lease::State::Renew(const LeaseTerm& term) {
   const Duration ttl = Seconds(term.ttl_s);
   ttl_ns = ttl.count();
   horizon_ns = std::max(horizon_ns.load(), Nanoseconds(After(sent, ttl - ttl / 100)));
+  core->calls().endpoints().pace().SetDeadline(
+      id, After(core->lane().Now(), Duration(horizon_ns - Nanoseconds(core->clock().Now()))));
   Tell();
 }
 
 void Lease::State::Lose() {
   if (lost.exchange(true)) return;
+  core->calls().endpoints().pace().Forget(id);
   Tell();
   for (const auto& [name, use] : names) use.vacated->Notify();
 }

@@ -9,6 +9,9 @@
 namespace conclave::core {
 namespace {
 
+// The watch ID of a progress notification for all watches.
+constexpr int64_t kWholeStream = -1;
+
 // nginx resets a stream after 1 MiB of requests. The watches that are then created again must fit.
 constexpr size_t kRequestBytesMax = size_t{256} << 10;
 constexpr size_t kQueuedBytesMax = size_t{4} << 20;
@@ -168,6 +171,14 @@ absl::Status SharedWatchStream::Dispatch(const std::string& message) {
     if (absl::Status status = Confirm(response); !status.ok()) return status;
   }
   if (!response.events().empty()) grace_ = Duration::zero();
+  if (response.watch_id() == kWholeStream && !response.created() && !response.canceled()) {
+    for (const auto& [server_id, id] : by_server_id_) {
+      Subscription& subscription = *subscriptions_.at(id);
+      if (!subscription.request_.create_request().progress_after_events()) continue;
+      subscription.progress_ = response.header().revision();
+      subscription.changed_->Set();
+    }
+  }
   const auto found = by_server_id_.find(response.watch_id());
   if (found == by_server_id_.end()) return absl::OkStatus();
   const int64_t id = found->second;

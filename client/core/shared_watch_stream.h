@@ -82,6 +82,8 @@ class SharedWatchStream::Subscription {
   // Returns why no responses will follow the queued ones, or OK. Aborted: the queue was full.
   // OutOfRange: the next revision was compacted.
   const absl::Status& status() const { return status_; }
+  // Returns a revision up to which all events have arrived. Needs `progress_after_events`.
+  int64_t progress() const { return progress_; }
 
  private:
   friend class SharedWatchStream;
@@ -100,6 +102,7 @@ class SharedWatchStream::Subscription {
   std::optional<int64_t> server_id_;
   std::deque<Queued> queue_;
   size_t queued_bytes_ = 0;
+  int64_t progress_ = 0;
   absl::Status status_;
 };
 

@@ -12,20 +12,22 @@ KeyWatch::KeyWatch(Core* core, const std::vector<Keys>& keys, int64_t revision, 
                    KeyEvents events)
     : KeyWatch(
           core, keys, revision, changed,
-          events == KeyEvents::kAll ? Ends() : [](const wire::Event&) { return true; },
-          /*previous=*/false) {}
+          events != KeyEvents::kFirstDeletion ? Ends() : [](const wire::Event&) { return true; },
+          /*previous=*/false, events == KeyEvents::kKept) {}
 
 KeyWatch::KeyWatch(Core* core, const Keys& keys, int64_t revision, Signal* changed, Ends ends)
-    : KeyWatch(core, {keys}, revision, changed, std::move(ends), /*previous=*/true) {}
+    : KeyWatch(core, {keys}, revision, changed, std::move(ends), /*previous=*/true,
+               /*keeps=*/false) {}
 
 KeyWatch::KeyWatch(Core* core, const std::vector<Keys>& keys, int64_t revision, Signal* changed,
-                   Ends ends, bool previous)
+                   Ends ends, bool previous, bool keeps)
     : core_(core),
       changed_(changed),
       ends_(std::move(ends)),
       revision_(revision),
       restores_(core->restores().count()),
       newest_(revision),
+      keeps_(keeps),
       received_(&core->lane()),
       run_(Run()) {
   for (const Keys& range : keys) {
@@ -34,6 +36,7 @@ KeyWatch::KeyWatch(Core* core, const std::vector<Keys>& keys, int64_t revision, 
     create.set_range_end(range.end());
     create.set_start_revision(revision + 1);
     create.set_prev_kv(previous);
+    create.set_progress_after_events(keeps);
     if (ends_) create.add_filters(wire::WatchCreateRequest::NOPUT);
     subscriptions_.push_back(Subscribe(create));
   }
@@ -46,7 +49,7 @@ std::unique_ptr<SharedWatchStream::Subscription> KeyWatch::Subscribe(
 }
 
 absl::Status KeyWatch::Drain(SharedWatchStream::Subscription& subscription) {
-  while (const std::optional<wire::WatchResponse> response = subscription.Take()) {
+  while (std::optional<wire::WatchResponse> response = subscription.Take()) {
     // The cluster may have been restored. If the member only lags behind, a new read does no harm.
     const bool behind = response->created() && response->header().revision() < revision_;
     if (behind || restores_ != core_->restores().count()) return RestoredError();
@@ -55,6 +58,9 @@ absl::Status KeyWatch::Drain(SharedWatchStream::Subscription& subscription) {
     } else if (!response->events().empty()) {
       newest_ = std::max(newest_, response->events().rbegin()->kv().mod_revision());
       changed_->Set();
+      if (!keeps_) continue;
+      progress_follows_ = response->progress_follows();
+      for (wire::Event& event : *response->mutable_events()) events_[event.kv().key()].Swap(&event);
     }
   }
   return subscription.status();
@@ -72,8 +78,10 @@ Co<void> KeyWatch::Run() {
     const Instant now = core_->lane().Now();
     const bool is_due = now >= retry_at;
     if (is_due) retry_at = kNever;
+    int64_t progress = INT64_MAX;
     for (size_t i = 0; i < subscriptions_.size(); ++i) {
       const absl::Status ended = Drain(*subscriptions_[i]);
+      progress = std::min(progress, ended.ok() ? subscriptions_[i]->progress() : 0);
       if (retries == 0 || !IsRateLimited(ended)) {
         status.Update(ended);
       } else if (is_due) {
@@ -83,6 +91,7 @@ Co<void> KeyWatch::Run() {
       }
     }
     if (is_due) --retries;
+    if (std::exchange(progress_, progress) < newest_ && complete()) changed_->Set();
   }
   subscriptions_.clear();
   if (!over_) co_await core_->Sleep(PauseAfter(status));

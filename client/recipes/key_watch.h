@@ -4,7 +4,10 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
+#include <string>
+#include <utility>
 #include <vector>
 
 #include "client/core/core.h"
@@ -14,7 +17,8 @@
 
 namespace conclave::core {
 
-enum class KeyEvents { kFirstDeletion, kAll };
+// kKept is like kAll, and also keeps the last event of each key, which can replace the read.
+enum class KeyEvents { kFirstDeletion, kAll, kKept };
 
 class KeyWatch {
  public:
@@ -33,9 +37,16 @@ class KeyWatch {
   // Returns the revision of the last event, or the one it was given before there is any.
   int64_t newest() const { return newest_; }
 
+  // Returns true if the events of all keys have arrived up to newest(). Needs kKept.
+  bool complete() const { return !over_ && progress_ >= newest_; }
+  // Returns true if the watch is likely to become complete at once. With etcd it never does.
+  bool completes_soon() const { return progress_follows_ && !over_ && !complete(); }
+  // Returns the last event of each key since the previous call.
+  std::map<std::string, wire::Event> TakeEvents() { return std::exchange(events_, {}); }
+
  private:
   KeyWatch(Core* core, const std::vector<Keys>& keys, int64_t revision, Signal* changed, Ends ends,
-           bool previous);
+           bool previous, bool keeps);
 
   std::unique_ptr<SharedWatchStream::Subscription> Subscribe(
       const wire::WatchCreateRequest& request);
@@ -45,10 +56,14 @@ class KeyWatch {
 
   Core* const core_;
   Signal* const changed_;
-  const Ends ends_;  // null for KeyEvents::kAll
+  const Ends ends_;  // null if all events count
   const int64_t revision_;
   const uint64_t restores_;
   int64_t newest_;
+  const bool keeps_;
+  std::map<std::string, wire::Event> events_;
+  int64_t progress_ = 0;
+  bool progress_follows_ = false;
   bool over_ = false;
   Signal received_;
   std::vector<wire::WatchCreateRequest> requests_;

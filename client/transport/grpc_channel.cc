@@ -83,14 +83,15 @@ grpc::ChannelArguments MakeArguments(const ChannelLimits& limits) {
 }  // namespace
 
 absl::StatusOr<ChannelFactory> ChannelFactory::For(const std::string& endpoint,
-                                                   const GrpcTransportOptions& options) {
+                                                   const GrpcTransportOptions& options,
+                                                   TlsFileReader& tls_files) {
   absl::StatusOr<Endpoint> parsed = ParseEndpoint(endpoint);
   if (!parsed.ok()) return parsed.status();
   const absl::Status proxy = CheckProxy(options.proxy);
   if (!proxy.ok()) return proxy;
   ChannelFactory factory;
   if (parsed->tls) {
-    auto credentials = MakeTlsCredentials(options.tls, parsed->host);
+    auto credentials = MakeTlsCredentials(options.tls, tls_files, parsed->host);
     if (!credentials.ok()) return credentials.status();
     factory.credentials_ = *std::move(credentials);
   } else {

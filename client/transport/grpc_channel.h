@@ -9,6 +9,7 @@
 #include "absl/status/statusor.h"
 #include "client/transport/endpoint.h"
 #include "client/transport/grpc_transport.h"
+#include "client/transport/tls_files.h"
 
 namespace grpc {
 class Channel;
@@ -34,7 +35,8 @@ class ChannelFactory {
   // Reads the TLS files. Returns InvalidArgument for a malformed endpoint or proxy, and
   // FailedPrecondition for an unusable file.
   static absl::StatusOr<ChannelFactory> For(const std::string& endpoint,
-                                            const GrpcTransportOptions& options);
+                                            const GrpcTransportOptions& options,
+                                            TlsFileReader& tls_files);
 
   const Endpoint& endpoint() const { return endpoint_; }
   bool has_proxy() const { return !proxy_.empty(); }

@@ -77,8 +77,8 @@ std::shared_ptr<grpc::ChannelCredentials> CredentialsWithHostVerifier(const TlsF
 }  // namespace
 
 absl::StatusOr<std::shared_ptr<grpc::ChannelCredentials>> MakeTlsCredentials(
-    const TlsOptions& tls, const std::string& host) {
-  absl::StatusOr<TlsFiles> files = ReadTlsFiles(tls);
+    const TlsOptions& tls, TlsFileReader& reader, const std::string& host) {
+  absl::StatusOr<TlsFiles> files = reader.Read(tls);
   if (!files.ok()) return files.status();
   // gRPC does not match `etcd-0.etcd` with `*.etcd`. Only names of two labels are affected, so all
   // others stay with gRPC's stable API.

@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "absl/status/statusor.h"
+#include "client/transport/tls_files.h"
 #include "conclave/client.h"
 
 namespace grpc {
@@ -15,9 +16,9 @@ class ChannelCredentials;
 
 namespace conclave::core {
 
-// Returns the credentials for connections to `host`, or the errors of ReadTlsFiles.
+// Returns the credentials for connections to `host`, or the errors of ParseTlsFiles.
 absl::StatusOr<std::shared_ptr<grpc::ChannelCredentials>> MakeTlsCredentials(
-    const TlsOptions& tls, const std::string& host);
+    const TlsOptions& tls, TlsFileReader& reader, const std::string& host);
 
 // Stops gRPC from logging to stderr, unless GRPC_VERBOSITY is set. gRPC logs a TLS 1.3 alert as
 // "Corruption detected" and leaves it out of the status, so this also records the alert for

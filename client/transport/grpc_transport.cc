@@ -9,6 +9,7 @@
 #include "client/transport/grpc_call.h"
 #include "client/transport/grpc_channel.h"
 #include "client/transport/grpc_dial.h"
+#include "client/transport/pending_dial.h"
 #include "fmt/format.h"
 
 namespace conclave::core {
@@ -62,12 +63,13 @@ class RefusedCall final : public TransportCall {
 class GrpcConnection final : public Connection {
  public:
   GrpcConnection(GrpcLoop* loop, std::shared_ptr<Resolver> resolver, std::string endpoint,
-                 const GrpcTransportOptions& options, Transport::Told told)
+                 absl::StatusOr<ChannelFactory> factory, Transport::Told told)
       : loop_(loop),
         resolver_(std::move(resolver)),
         endpoint_(std::move(endpoint)),
-        factory_(ChannelFactory::For(endpoint_, options)),
+        factory_(std::move(factory)),
         told_(std::move(told)),
+        pending_(loop),
         calls_(loop) {
     timer_ = loop_->RunAt(loop_->Now(), [this] { Start(); });
   }
@@ -118,6 +120,7 @@ class GrpcConnection final : public Connection {
 
   void HandleUp(size_t index) {
     loop_->CancelTimer(timer_);
+    pending_.End();
     main_ = std::move(dials_[index]);
     dials_.clear();
     address_ = addresses_[index];
@@ -168,6 +171,7 @@ class GrpcConnection final : public Connection {
   TimerId timer_ = 0;
 
   // While connecting.
+  PendingDial pending_;
   std::shared_ptr<Resolver::Resolved> resolved_;
   Addresses addresses_;
   std::vector<std::unique_ptr<GrpcDial>> dials_;  // by address; nullptr after a failure
@@ -189,8 +193,12 @@ class GrpcTransport final : public Transport {
         resolver_(std::make_shared<Resolver>(loop, options_.look_up)) {}
 
   std::unique_ptr<Connection> Connect(const std::string& endpoint, Told told) override {
-    return std::make_unique<GrpcConnection>(loop_, resolver_, endpoint, options_, std::move(told));
+    return std::make_unique<GrpcConnection>(loop_, resolver_, endpoint,
+                                            ChannelFactory::For(endpoint, options_, tls_files_),
+                                            std::move(told));
   }
+
+  bool IsBusy() const override { return PendingDial::AreMany(); }
 
   size_t CountAddresses(const std::string& endpoint) const override {
     const absl::StatusOr<Endpoint> parsed = ParseEndpoint(endpoint);
@@ -200,6 +208,7 @@ class GrpcTransport final : public Transport {
  private:
   GrpcLoop* const loop_;
   const GrpcTransportOptions options_;
+  TlsFileReader tls_files_;
   const std::shared_ptr<Resolver> resolver_;
 };
 

@@ -13,7 +13,7 @@ struct ssl_st;
 
 namespace conclave::core {
 
-// Returns a context that verifies servers. Returns the errors of ReadTlsFiles, and
+// Returns a context that verifies servers. Returns the errors of ParseTlsFiles, and
 // FailedPrecondition if OpenSSL rejects the client's certificate or key.
 absl::StatusOr<std::shared_ptr<ssl_ctx_st>> MakeTlsContext(const TlsOptions& options);
 

@@ -42,9 +42,9 @@ std::shared_ptr<X509> DecodeCertificate(const PemBlock& block) {
   return {certificate, X509_free};
 }
 
-absl::StatusOr<Certificates> ReadCertificates(const std::string& file) {
+absl::StatusOr<Certificates> ReadCertificates(const std::string& file,
+                                              const absl::StatusOr<std::string>& text) {
   if (file.empty()) return Certificates();
-  const absl::StatusOr<std::string> text = ReadFile(file);
   if (!text.ok()) return text.status();
   Certificates certificates;
   for (const PemBlock& block : SplitPem(*text)) {
@@ -59,8 +59,8 @@ absl::StatusOr<Certificates> ReadCertificates(const std::string& file) {
   return absl::FailedPreconditionError(fmt::format("{} contains no PEM certificate", file));
 }
 
-absl::StatusOr<std::shared_ptr<EVP_PKEY>> ReadKey(const std::string& file) {
-  const absl::StatusOr<std::string> text = ReadFile(file);
+absl::StatusOr<std::shared_ptr<EVP_PKEY>> ReadKey(const std::string& file,
+                                                  const absl::StatusOr<std::string>& text) {
   if (!text.ok()) return text.status();
   const std::vector<PemBlock> blocks = SplitPem(*text);
   const PemBlock* const block = FindPemBlock(blocks, "PRIVATE KEY");
@@ -83,19 +83,23 @@ std::string WrittenText(Write write) {
   return {data, static_cast<size_t>(size)};
 }
 
-}  // namespace
+TlsFileContents ReadContents(const TlsOptions& options) {
+  return {ReadFile(options.ca_file), ReadFile(options.cert_file), ReadFile(options.key_file)};
+}
 
-absl::StatusOr<ParsedTlsFiles> ParseTlsFiles(const TlsOptions& options) {
+absl::StatusOr<ParsedTlsFiles> ParseContents(const TlsOptions& options,
+                                             const TlsFileContents& contents) {
   if (options.cert_file.empty() != options.key_file.empty()) {
     return absl::InvalidArgumentError("a certificate file and a key file must be given together");
   }
-  absl::StatusOr<Certificates> authorities = ReadCertificates(options.ca_file);
+  absl::StatusOr<Certificates> authorities =
+      ReadCertificates(options.ca_file, contents.authorities);
   if (!authorities.ok()) return authorities.status();
-  absl::StatusOr<Certificates> chain = ReadCertificates(options.cert_file);
+  absl::StatusOr<Certificates> chain = ReadCertificates(options.cert_file, contents.certificate);
   if (!chain.ok()) return chain.status();
   ParsedTlsFiles files{*std::move(authorities), *std::move(chain), nullptr};
   if (files.chain.empty()) return files;
-  absl::StatusOr<std::shared_ptr<EVP_PKEY>> key = ReadKey(options.key_file);
+  absl::StatusOr<std::shared_ptr<EVP_PKEY>> key = ReadKey(options.key_file, contents.key);
   if (!key.ok()) return key.status();
   files.key = *std::move(key);
   const bool fits = X509_check_private_key(files.chain.front().get(), files.key.get()) == 1;
@@ -105,8 +109,7 @@ absl::StatusOr<ParsedTlsFiles> ParseTlsFiles(const TlsOptions& options) {
       fmt::format("{} is not the key of {}", options.key_file, options.cert_file));
 }
 
-absl::StatusOr<TlsFiles> ReadTlsFiles(const TlsOptions& options) {
-  const absl::StatusOr<ParsedTlsFiles> parsed = ParseTlsFiles(options);
+absl::StatusOr<TlsFiles> ToStandardPem(const absl::StatusOr<ParsedTlsFiles>& parsed) {
   if (!parsed.ok()) return parsed.status();
   TlsFiles files;
   for (const std::shared_ptr<X509>& ca : parsed->authorities) {
@@ -122,6 +125,20 @@ absl::StatusOr<TlsFiles> ReadTlsFiles(const TlsOptions& options) {
     return PEM_write_bio_PrivateKey(out, parsed->key.get(), nullptr, nullptr, 0, nullptr, nullptr);
   });
   return files;
+}
+
+}  // namespace
+
+absl::StatusOr<ParsedTlsFiles> ParseTlsFiles(const TlsOptions& options) {
+  return ParseContents(options, ReadContents(options));
+}
+
+absl::StatusOr<TlsFiles> TlsFileReader::Read(const TlsOptions& options) {
+  TlsFileContents contents = ReadContents(options);
+  if (!files_.ok() || contents != contents_)
+    files_ = ToStandardPem(ParseContents(options, contents));
+  contents_ = std::move(contents);
+  return files_;
 }
 
 bool IsValidForHost(x509_st* certificate, const std::string& host) {

@@ -29,10 +29,27 @@ struct TlsFiles {
   std::string key;
 };
 
-// Both return InvalidArgument if only one of the certificate and the key is configured, and
+// Returns InvalidArgument if only one of the certificate and the key is configured, and
 // FailedPrecondition with the file's name if a file cannot be used.
 absl::StatusOr<ParsedTlsFiles> ParseTlsFiles(const TlsOptions& options);
-absl::StatusOr<TlsFiles> ReadTlsFiles(const TlsOptions& options);
+
+struct TlsFileContents {
+  absl::StatusOr<std::string> authorities, certificate, key;
+
+  bool operator==(const TlsFileContents&) const = default;
+};
+
+// Parses the files only when their contents change, because that costs more than a handshake.
+// One thread at a time.
+class TlsFileReader {
+ public:
+  // Returns the current files, or the errors of ParseTlsFiles.
+  absl::StatusOr<TlsFiles> Read(const TlsOptions& options);
+
+ private:
+  TlsFileContents contents_;
+  absl::StatusOr<TlsFiles> files_;
+};
 
 // Returns true if the certificate is valid for the host name, also by a wildcard like `*.etcd`.
 bool IsValidForHost(x509_st* certificate, const std::string& host);

@@ -63,6 +63,9 @@ class Transport {
   // Returns the number of addresses that the endpoint's name had when it was last resolved, at
   // least 1. Each Connect to such an endpoint prefers another address than the one before.
   virtual size_t CountAddresses(const std::string& /*endpoint*/) const { return 1; }
+  // Returns true while the clients of this process have so many new connections under way that
+  // another one would only delay them.
+  virtual bool IsBusy() const { return false; }
 };
 
 }  // namespace conclave::core

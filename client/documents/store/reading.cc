@@ -44,21 +44,10 @@ Co<absl::Status> NameDeniedKey(Backend& backend, std::vector<Keys> keys, absl::S
 
 Reading ReadingOf(const std::string& name, TxnResult result) {
   Reading reading{.name = name, .revision = result.revision};
-  const std::string prefix = LayersPrefix(name);
-  const std::map<std::string, std::optional<KeyValue>*> fields{
-      {DocumentKey(name), &reading.document},
-      {SchemaKey(name), &reading.schema},
-      {StageKey(name), &reading.stage},
-      {LogKey(name), &reading.log},
-      {FormatKey(name), &reading.format}};
   for (OpResult& listing : result.results) {
     for (KeyValue& pair : std::get<Listing>(listing).pairs) {
-      if (const auto field = fields.find(pair.key); field != fields.end()) {
-        *field->second = std::move(pair);
-      } else if (pair.key.starts_with(prefix)) {
-        std::string layer = pair.key.substr(prefix.size());
-        reading.layers.emplace(std::move(layer), std::move(pair));
-      }
+      const std::string key = pair.key;
+      SetKey(reading, key, std::move(pair));
     }
   }
   return reading;
@@ -122,6 +111,20 @@ Co<absl::StatusOr<Reading>> ReadWhole(Backend& backend, std::string name) {
   std::vector<KeyValue>& found = std::get<Listing>(result->results.front()).pairs;
   if (!found.empty()) reading->last_entry = std::move(found.front());
   co_return reading;
+}
+
+void SetKey(Reading& reading, const std::string& key, std::optional<KeyValue> pair) {
+  for (const auto& [key_of, field] : {std::pair(&DocumentKey, &reading.document),
+                                      {LogKey, &reading.log},
+                                      {SchemaKey, &reading.schema},
+                                      {StageKey, &reading.stage},
+                                      {FormatKey, &reading.format}}) {
+    if (key == key_of(reading.name)) return field->swap(pair);
+  }
+  const std::string prefix = LayersPrefix(reading.name);
+  if (!key.starts_with(prefix)) return;
+  reading.layers.erase(key.substr(prefix.size()));
+  if (pair.has_value()) reading.layers.emplace(key.substr(prefix.size()), *std::move(pair));
 }
 
 std::int64_t LastChange(const Reading& reading) {

@@ -40,6 +40,9 @@ Co<absl::StatusOr<Reading>> ReadAllLayers(Backend& backend, std::string name);
 // Reads all layers, and then the last entry of the log.
 Co<absl::StatusOr<Reading>> ReadWhole(Backend& backend, std::string name);
 
+// Stores the pair of one of the configuration's keys, or removes it.
+void SetKey(Reading& reading, const std::string& key, std::optional<KeyValue> pair);
+
 // The revision of the last change to the document or one of its layers.
 std::int64_t LastChange(const Reading& reading);
 // Returns the number of the last version that was put in force, or 0.

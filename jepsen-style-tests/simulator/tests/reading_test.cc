@@ -213,5 +213,26 @@ TEST_F(ReadingTest, NoWarningForADeadProcessALongerNameOrAnotherReaderOfTheClien
       << restarted.state().trouble;
 }
 
+TEST_F(ReadingTest, AChangeOfSeveralKeysArrivesWholeWithoutARead) {
+  Publish({{kCheckout, R"({"n": 1})"}, {"checkout@eu", R"({"eu": 1})"}});
+  const auto transactions = std::make_shared<int>(0);
+  const auto count = [transactions](const CallRecord& call) {
+    *transactions += call.method == "/etcdserverpb.KV/Txn";
+  };
+  const JsonConfig config(*Await(
+      Opening(process("a").NewClient(count), "a", {.layers = {"eu", "host"}})));
+  std::vector<json> values;
+  config.OnChange([&](const json&, const json& now) { values.push_back(now); });
+  Run(Seconds(2));
+  *transactions = 0;
+  Publish({{kCheckout, R"({"n": 2})"},
+           {"checkout@eu", std::nullopt},
+           {"checkout@host", R"({"host": 2})"}});
+  Run(Seconds(2));
+  EXPECT_THAT(values, testing::ElementsAre(json({{"n", 2}, {"host", 2}})));
+  EXPECT_EQ(config.state().version, 2);
+  EXPECT_EQ(*transactions, 1) << "only the report";
+}
+
 }  // namespace
 }  // namespace conclave::sim
