@@ -42,7 +42,7 @@ def main() -> None:
     arguments = parser.parse_args()
     with tempfile.TemporaryDirectory() as folder, Cluster(Binary.of(arguments.server), size=3) as cluster:
         tool = Tool(arguments.ctl, cluster, pathlib.Path(folder))
-        many_readers(tool, arguments.readers, arguments.count, arguments.changes, pause_s=1,
+        many_readers(tool, arguments.readers, arguments.count, arguments.changes, pause_s=2,
                      while_open=lambda: print(f"status with {arguments.count} readers: {cost_of_status(tool, cluster, 'many')}"))
         for version in range(1, arguments.versions + 1):
             tool.run("config", "publish", tool.file("large.json", [version, DOCUMENT_BYTES * "x"]))

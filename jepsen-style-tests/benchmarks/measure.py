@@ -35,8 +35,9 @@ class Runner:
     def measure(self, row: Row, binary: Binary) -> dict:
         """The row's figures, by their keys, and what else conclave-bench said."""
         if row.kind == "production":
-            with secured_cluster(binary, row.members) as (cluster, credentials):
-                return self._load(row, cluster, *credentials)
+            with secured_cluster(binary, row.members) as (cluster, user):
+                assert user.client is not None
+                return self._load(row, cluster, f"--cacert={user.authority}", f"--cert={user.client.cert}", f"--key={user.client.key}")
         with Cluster(binary, row.members, flags=SERVER_FLAGS if row.dataset else ()) as cluster:
             cluster.leader()
             if row.dataset:

@@ -52,8 +52,8 @@ def _check_permissions(address: str, user: Tls) -> None:
 
 
 @contextlib.contextmanager
-def secured_cluster(binary: Binary, voters: int) -> Iterator[tuple[Cluster, tuple[str, ...]]]:
-    """Runs the cluster, and yields it with the arguments that make conclave-bench authenticate by the user's certificate."""
+def secured_cluster(binary: Binary, voters: int) -> Iterator[tuple[Cluster, Tls]]:
+    """Runs the cluster, and yields it with the TLS files that authenticate the user."""
     with contextlib.ExitStack() as stack:
         cluster: Cluster
         if binary.kind == "etcd":
@@ -74,4 +74,4 @@ def secured_cluster(binary: Binary, voters: int) -> Iterator[tuple[Cluster, tupl
         _add_user(leader.client_address, leader.client_tls, enable=binary.kind == "etcd")
         user = dataclasses.replace(leader.client_tls, client=certificate)
         _check_permissions(leader.client_address, user)
-        yield cluster, (f"--cacert={user.authority}", f"--cert={certificate.cert}", f"--key={certificate.key}")
+        yield cluster, user

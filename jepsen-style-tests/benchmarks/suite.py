@@ -10,7 +10,8 @@ import time
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any
 
-from benchmarks import go_client
+from benchmarks import fleet, go_client
+from benchmarks.fleet import FLEET_ROWS, FleetRow
 from benchmarks.go_client import GO_ROWS, GoRow
 from benchmarks.judge import Verdict, judge
 from benchmarks.measure import Runner
@@ -22,7 +23,7 @@ from cluster.programs import find_beside
 Run = dict[str, Any]  # the figures of one measurement by their keys, or only "failure"
 Results = dict[str, dict[str, list[Run]]]  # by row and server; the server under test comes first
 
-ALL_ROWS: tuple[Row, ...] = (*ROWS, *GO_ROWS)
+ALL_ROWS: tuple[Row, ...] = (*ROWS, *GO_ROWS, *FLEET_ROWS)
 
 # The rows of the performance page, with the length of each load in seconds. None is the load's default.
 PAGE: dict[str, float | None] = {
@@ -45,7 +46,7 @@ def select(names: Sequence[str], page: bool) -> list[Row]:
 
 def prepare_go_rows(rows: Sequence[Row]) -> tuple[list[Row], str]:
     """Returns the rows that can run here, and the Go load program if they need it. Prints which rows it skips, and why."""
-    go_rows = [row.name for row in rows if isinstance(row, GoRow)]
+    go_rows = [row.name for row in rows if isinstance(row, GoRow) or (isinstance(row, FleetRow) and row.needs_go)]
     if not go_rows:
         return list(rows), ""
     reason = "Go is not installed (apt-get install golang-go)"
@@ -55,7 +56,7 @@ def prepare_go_rows(rows: Sequence[Row]) -> tuple[list[Row], str]:
         except (OSError, subprocess.CalledProcessError) as error:
             reason = f"cannot build their load program: {error}"
     print(f"skipping the rows of etcd's Go client ({', '.join(go_rows)}): {reason}", file=sys.stderr)
-    return [row for row in rows if not isinstance(row, GoRow)], ""
+    return [row for row in rows if row.name not in go_rows], ""
 
 
 @dataclasses.dataclass(frozen=True)
@@ -74,6 +75,8 @@ class Settings:
     def measure(self, row: Row, binary: Binary) -> Run:
         """Runs the row once on a fresh cluster, and returns its figures."""
         seconds = self.seconds or (PAGE.get(row.name) if self.page else None)
+        if isinstance(row, FleetRow):
+            return fleet.measure(row, binary, [self.go_load, "fleet"] if row.needs_go else [find_beside(self.server, "conclave-fleet")])
         if isinstance(row, GoRow):
             relay = (self.links or find_beside(self.server, RELAY)) if row.round_trip_ms else ""
             return go_client.measure(row, binary, self.go_load, relay, seconds)

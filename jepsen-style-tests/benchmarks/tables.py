@@ -17,6 +17,9 @@ HEADINGS = {
     "p50_us": "Median latency, µs", "device_bytes_per_op": "Device bytes per put", "seconds": "Time, s",
     "gap_median_ms": "Median failover, ms", "gap_worst_ms": "Worst failover, ms", "core_percent": "CPU, % of a core",
     "late_s": "Delay of the last deletion, s", "write_percent": "Other writes, % of their earlier rate",
+    "connect_ms": "CPU for a new connection, ms", "connection_kib": "Memory for a connection, KiB", "change_ms": "A change reaches all, ms",
+    "lost_with_leader": "Sessions lost when the leader restarts", "instances": "Largest fleet that survives a restart of all members",
+    "lost": "Sessions lost when all members restart", "doubted": "Sessions in doubt meanwhile",
 }
 
 

@@ -96,6 +96,8 @@ add("differential", "e2e", "e2e.compat.differential.comparison", SERVER, f"{ETCD
 add("released", "e2e", "e2e.compat.released.old_data", SERVER, "etcdctl protoc")
 add("services", "e2e load", "e2e.client.services.recipes", "conclave conclave-client-driver", "etcd etcdctl")
 add("services_following", "e2e", "e2e.client.services.following", f"{CTL} conclave-snapshot conclave-client-driver")
+add("fleet_restart", "e2e", "e2e.client.services.fleet_restart", f"{CTL} conclave-fleet")
+add_variant("fleet_restart_large", "e2e full load", "fleet_restart", arguments="--instances 1500 --restarts 2")
 add("config_formats", "e2e", "e2e.client.config.formats_test", CTL, cost=3)
 add("config_layers", "e2e", "e2e.client.config.layers_test", CTL, cost=5)
 add("dynamic_config", "e2e", "e2e.client.config.readers",

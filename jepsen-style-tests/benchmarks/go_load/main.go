@@ -133,6 +133,10 @@ func (c *cluster) measure(workers int, seconds float64, bystander bool, op func(
 }
 
 func main() {
+	if len(os.Args) == 6 && os.Args[1] == "fleet" {
+		runFleet(os.Args[2], os.Args[3], os.Args[4], os.Args[5])
+		return
+	}
 	c := &cluster{}
 	name := flag.String("load", "", "the name of a row")
 	pids := flag.String("server-pids", "", "the process IDs of all members, separated by commas")

@@ -58,17 +58,19 @@ def many_readers(tool: Tool, program: str, count: int, changes: int, pause_s: fl
                  while_open: Callable[[], None] = lambda: None) -> None:
     """One change reaches all readers."""
     tool.run("config", "publish", tool.file("many.json", {"number": 0}))
-    with subprocess.Popen([program, tool.endpoints, "many", str(count)], text=True, stdin=subprocess.PIPE,
-                          stdout=subprocess.PIPE) as readers:
+    with subprocess.Popen(["prlimit", f"--nofile={count + 1024}:", program, tool.endpoints, "many", str(count)], text=True,
+                          stdin=subprocess.PIPE, stdout=subprocess.PIPE) as readers:
         assert readers.stdin is not None and readers.stdout is not None
         read_until(readers, "^open ")
-        took = []
+        took, plain = [], []
         for number in range(1, changes + 1):
             readers.stdin.write(f"{number}\n")
             readers.stdin.flush()
-            took.append(int(read_until(readers, "^reached ").split()[1]))
+            _, readers_ms, watchers_ms = read_until(readers, "^reached ").split()
+            took.append(int(readers_ms))
+            plain.append(int(watchers_ms))
             time.sleep(pause_s)  # separates the measurements
         while_open()
         readers.stdin.close()
-    assert min(took) >= 0, took
-    print(f"a change reaches {count} readers in {sorted(took)} ms", flush=True)
+    assert min(took + plain) >= 0, (took, plain)
+    print(f"a change reaches {count} readers in {sorted(took)} ms, and as many plain watchers in {sorted(plain)} ms", flush=True)

@@ -1,86 +1,83 @@
-// Many services that read one configuration, for readers.py: tells how long a change takes to all
-// of them. Each line of standard input is a number that is published; the answer is a line as well.
+// Plays many services that read one configuration, each with its own client. Each line of standard
+// input is a number to publish. The answer has the milliseconds until all readers had it, and those
+// until a plain watch of each client saw a put. A time of -1 is a failure.
 //
 //   conclave-config-readers ENDPOINTS NAME COUNT
-#include <algorithm>
+#include <atomic>
 #include <chrono>
-#include <condition_variable>
 #include <iostream>
-#include <mutex>
 #include <string>
+#include <thread>
 #include <vector>
 
+#include "absl/synchronization/mutex.h"
 #include "conclave/config.h"
 #include "conclave/config_store.h"
 
 namespace conclave {
 namespace {
 
+using std::chrono::milliseconds;
 using std::chrono::steady_clock;
 
-constexpr int kReadersOfAClient = 50;
 constexpr std::chrono::seconds kPatience{60};
+constexpr char kPlainKey[] = "plain-setting";
 
 struct Number {
   int number = 0;
 };
 NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(Number, number)
 
-int64_t MillisecondsSince(steady_clock::time_point begun) {
-  return std::chrono::duration_cast<std::chrono::milliseconds>(steady_clock::now() - begun).count();
-}
-
-// Publishes the number and waits until all have it; how long that took, or -1.
-int64_t Reach(const ConfigStore& store, const std::string& name, int number, size_t readers,
-              std::mutex& mutex, std::condition_variable& changed, std::vector<int>& seen) {
+// Calls `write`, and returns the milliseconds until `seen` has reached `count`, or -1.
+template <typename Write>
+int64_t TimeToReach(std::atomic<size_t>& seen, size_t count, Write write) {
+  seen = 0;
   const steady_clock::time_point begun = steady_clock::now();
-  const auto published =
-      store.Publish({{name, "{\"number\": " + std::to_string(number) + "}"}}, {}).Wait();
-  if (!published.ok()) {
-    std::cerr << published.status() << "\n";
+  if (const absl::Status written = write().Wait().status(); !written.ok()) {
+    std::cerr << written << "\n";
     return -1;
   }
-  std::unique_lock lock(mutex);
-  const bool all = changed.wait_for(lock, kPatience, [&] {
-    return static_cast<size_t>(std::count(seen.begin(), seen.end(), number)) == readers;
-  });
-  return all ? MillisecondsSince(begun) : -1;
+  while (seen < count) {
+    if (steady_clock::now() - begun > kPatience) return -1;
+    std::this_thread::sleep_for(milliseconds(1));
+  }
+  return (steady_clock::now() - begun) / milliseconds(1);
 }
 
 int Run(const std::string& endpoints, const std::string& name, size_t count) {
-  std::vector<Client> clients;
-  for (size_t i = 0; i <= count / kReadersOfAClient; ++i) {
-    clients.push_back(Client(endpoints).WithTimeout(kPatience));
-  }
-  std::mutex mutex;
-  std::condition_variable changed;
-  std::vector<int> seen(count, 0);
+  std::atomic<size_t> seen = 0;
+  std::atomic<int> expected = 0;
+  const Client publisher = Client(endpoints).WithTimeout(kPatience);
   std::vector<Config<Number>> configs;
-  const steady_clock::time_point begun = steady_clock::now();
+  std::vector<Watcher> watchers;
   for (size_t i = 0; i < count; ++i) {
+    const Client client = Client(endpoints).WithTimeout(kPatience);
     auto config = Config<Number>::Open(
-        clients[i / kReadersOfAClient], name,
-        {.instance = "reader" + std::to_string(i), .start_timeout = kPatience});
+        client, name, {.instance = "reader" + std::to_string(i), .start_timeout = kPatience});
     if (!config.ok()) {
       std::cerr << config.status() << "\n";
       return 1;
     }
+    watchers.push_back(client.Watch(kPlainKey, {.from = config->state().revision}));
+    watchers.back().Each([&](const absl::StatusOr<Changes>& changes) {
+      if (changes.ok()) seen += changes->events.size();
+    });
     configs.push_back(*std::move(config));
-    configs.back().OnChange([&, i](const Number&, const Number& now) {
-      const std::lock_guard lock(mutex);
-      seen[i] = now.number;
-      changed.notify_one();
+    configs.back().OnChange([&](const Number&, const Number& now) {
+      if (now.number == expected) ++seen;
     });
   }
-  std::cout << "open " << MillisecondsSince(begun) << "\n" << std::flush;
-  const ConfigStore store(clients.front());
-  int number = 0;
-  while (std::cin >> number) {
-    std::cout << "reached " << Reach(store, name, number, count, mutex, changed, seen) << "\n"
-              << std::flush;
+  std::cout << "open " << count << "\n" << std::flush;
+  const ConfigStore store(publisher);
+  for (int number = 0; std::cin >> number;) {
+    expected = number;
+    const std::string text = "{\"number\": " + std::to_string(number) + "}";
+    const int64_t plain = TimeToReach(seen, count, [&] { return publisher.Put(kPlainKey, text); });
+    const int64_t read = TimeToReach(seen, count, [&] {
+      return store.Publish({{name, text}}, {});
+    });
+    std::cout << "reached " << read << " " << plain << "\n" << std::flush;
   }
-  // All at once, not one after the other.
-  for (const Client& client : clients) client.Close();
   return 0;
 }
 
@@ -89,5 +86,8 @@ int Run(const std::string& endpoints, const std::string& name, size_t count) {
 
 int main(int argc, char** argv) {
   if (argc != 4) return 2;
+  // Debian's Abseil records all of gRPC's locks in one graph, which separate processes do not
+  // share.
+  absl::SetMutexDeadlockDetectionMode(absl::OnDeadlockCycle::kIgnore);
   return conclave::Run(argv[1], argv[2], std::stoul(argv[3]));
 }
