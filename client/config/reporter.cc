@@ -38,8 +38,8 @@ void Reporter::Report(std::string text, bool may_wait) {
   if (!may_wait) {
     state_->due = {};
   } else if (state_->stored == state_->number) {
-    state_->due =
-        core_->lane().Now() + Milliseconds(static_cast<int64_t>(core_->random().Between(500, 1000)));
+    state_->due = core_->lane().Now() +
+                  Milliseconds(static_cast<int64_t>(core_->random().Between(500, 1000)));
   }
   state_->text = std::move(text);
   ++state_->number;

@@ -70,7 +70,9 @@ Co<void> KeyWatch::Run() {
   // A rate limit may never admit all ranges at once, so the accepted ones stay while the others are
   // retried. The retries are limited, because the owner reads nothing new until the watch is over.
   constexpr size_t kRetriesPerRange = 4;
-  size_t retries = requests_.size() > 1 ? kRetriesPerRange * requests_.size() : 0;
+  // Keeping events takes more ranges, so their retries are fewer and further apart.
+  const int stretch = keeps_ ? 2 : 1;
+  size_t retries = requests_.size() > 1 ? kRetriesPerRange / stretch * requests_.size() : 0;
   Instant retry_at = kNever;
   absl::Status status;
   while (status.ok() && !over_) {
@@ -79,22 +81,25 @@ Co<void> KeyWatch::Run() {
     const bool is_due = now >= retry_at;
     if (is_due) retry_at = kNever;
     int64_t progress = INT64_MAX;
+    bool all_open = true;
     for (size_t i = 0; i < subscriptions_.size(); ++i) {
       const absl::Status ended = Drain(*subscriptions_[i]);
-      progress = std::min(progress, ended.ok() ? subscriptions_[i]->progress() : 0);
+      progress = std::min(progress, subscriptions_[i]->progress());
+      all_open = all_open && ended.ok();
       if (retries == 0 || !IsRateLimited(ended)) {
         status.Update(ended);
       } else if (is_due) {
         subscriptions_[i] = Subscribe(requests_[i]);
       } else {
-        retry_at = std::min(retry_at, After(now, PauseAfter(ended)));
+        retry_at = std::min(retry_at, After(now, stretch * PauseAfter(ended)));
       }
     }
     if (is_due) --retries;
-    if (std::exchange(progress_, progress) < newest_ && complete()) changed_->Set();
+    progress_follows_ = progress_follows_ && all_open;
+    if (std::exchange(progress_, all_open ? progress : 0) < newest_ && complete()) changed_->Set();
   }
   subscriptions_.clear();
-  if (!over_) co_await core_->Sleep(PauseAfter(status));
+  if (!over_) co_await core_->Sleep(stretch * PauseAfter(status));
   over_ = true;
   changed_->Set();
 }

@@ -16,7 +16,7 @@ from e2e.support.fleet import SETTLE_S, Command, Sessions, running_fleet
 IDLE_S = 10
 CHANGES = 9
 CHANGE_BYTES = 20_000
-SIZES = (200, 300, 400, 500, 600, 800, 1000, 1250, 1500, 2000, 2500, 3000, 4000)
+SIZES = (250, 375, 500, 750, 1000, 1250, 1500, 2000, 3000, 4000)
 
 
 @dataclasses.dataclass(frozen=True)

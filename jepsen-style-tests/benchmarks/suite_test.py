@@ -100,7 +100,7 @@ class SuiteTest(unittest.TestCase):
         self.assertEqual(set(re.findall(r"^\| `(.+?)`", tables.read_text(), re.MULTILINE)), set(ROWS))
         self.assertIn("| `put-1-64` | 400 / 100 | 4.0x | 100 / 400 | 4.0x |\n", tables.read_text())
         labels = {text.text for text in ElementTree.parse(plot).iter(f"{SVG}text")}
-        self.assertEqual(set(ROWS) - labels, {"load-1m", "kill-leader", "idle-3", "lease-expiry"})
+        self.assertEqual(set(ROWS) - labels, {"load-1m", "kill-leader", "idle-3", "lease-expiry", "fleet-4000", "fleet-largest", "fleet-cpp-1500"})
 
     def test_failed_calls_and_page_faults_are_warnings(self) -> None:
         results: suite.Results = {"put-4k-3": {"conclave": [{"errors": 2, "first_error": "timeout", "major_faults": 9}],

@@ -102,6 +102,7 @@ void StartElection(CoreState& state, bool transfer) {
   ++state.term;
   state.vote = state.config.id;
   state.hard_state_dirty = true;
+  AllowTimeForElection(state);
   BecomeCandidate(state, {.pre_vote = false,
                           .transfer = transfer,
                           .asked = state.term,

@@ -74,6 +74,18 @@ TEST(EarlyCampaignTest, ElectsSoonAfterAMajorityIsUpWhicheverLogIsLonger) {
   }
 }
 
+TEST(EarlyCampaignTest, LeavesAVoteTimeForSlowDisks) {
+  const auto cluster = EarlyCluster(1);
+  for (NodeId member : {k1, k2, k3}) cluster->Crash(member);
+  for (NodeId member : {k1, k2}) cluster->Restart(member);
+  cluster->TimeOut(k1);
+  cluster->FinishWrite(k1);
+  ASSERT_TRUE(cluster->Deliver(k1, k2) && cluster->Deliver(k2, k1));
+  cluster->Advance(Milliseconds(450));
+  cluster->Step(k1, Woke{});
+  EXPECT_EQ(cluster->status(k1).role, RoleName::kCandidate);
+}
+
 TEST(EarlyCampaignTest, DoesNotDisturbALeaderAndEndsWithItsFirstMessage) {
   const auto cluster = EarlyCluster(1);
   const Term term = cluster->status(k1).term;

@@ -41,6 +41,10 @@ void ResetElectionTimer(CoreState& state) {
   CHECK(state.election_at >= state.now + state.campaign_timeout);
 }
 
+void AllowTimeForElection(CoreState& state) {
+  state.campaign_timeout = std::min(4 * state.campaign_timeout, state.config.election_timeout);
+}
+
 void HearLeader(CoreState& state, NodeId leader) {
   CHECK_MSG(state.leader() == nullptr, "two leaders in one term");
   Follower* follower = state.follower();
@@ -229,7 +233,7 @@ void OnFollowerWoke(CoreState& state) {
   CHECK(state.leader() == nullptr);
   ExpireReads(state);
   if (state.now < state.election_at) return;
-  // Early attempts get ever more time, because a round trip or a sync may be slow.
+  // Early attempts get ever more time, because a round trip may be slow.
   state.campaign_timeout = std::min(state.campaign_timeout * 5 / 4, state.config.election_timeout);
   if (CanLead(state)) return StartPreVote(state);
   // Who does not campaign only stops to believe in its leader.

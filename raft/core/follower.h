@@ -12,6 +12,8 @@ void BecomeFollower(CoreState& state, Term term, NodeId leader);
 
 // A random time in [T, 2T) from now (thesis 3.4).
 void ResetElectionTimer(CoreState& state);
+// Gives an early campaign more time once a vote is cast, because an election waits for two syncs.
+void AllowTimeForElection(CoreState& state);
 
 // The leader of this term spoke.
 void HearLeader(CoreState& state, NodeId leader);

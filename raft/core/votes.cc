@@ -45,6 +45,7 @@ void AnswerVote(CoreState& state, NodeId from, bool up_to_date) {
     if (state.vote == from) SIM_REACHED("raft.vote.granted_again");
     state.hard_state_dirty |= state.vote != from;
     state.vote = from;
+    AllowTimeForElection(state);
     ResetElectionTimer(state);
   }
   CHECK(!granted || state.vote == from);

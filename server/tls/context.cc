@@ -102,14 +102,17 @@ Expiry EarliestExpiry(const std::vector<CertificatePtr>& certificates) {
   return *std::ranges::min_element(all, {}, &Expiry::time);
 }
 
-// Adds the intermediate CAs of the CA file to a certificate that has no chain. OpenSSL would
-// otherwise find and verify them in every handshake, and send the root too.
-void CompleteOwnChain(SSL_CTX* context) {
+// OpenSSL completes a certificate without a chain from the CA file, and verifies the result, in
+// every handshake. Prevents that if it would add only the root. An intermediate CA must still be
+// chosen each time, because its renewal may be in the file too.
+void SkipNeedlessChain(SSL_CTX* context) {
   STACK_OF(X509)* chain = nullptr;
   SSL_CTX_get0_chain_certs(context, &chain);
   if (chain != nullptr) return;
   SSL_CTX_build_cert_chain(context,
                            SSL_BUILD_CHAIN_FLAG_NO_ROOT | SSL_BUILD_CHAIN_FLAG_IGNORE_ERROR);
+  SSL_CTX_get0_chain_certs(context, &chain);
+  if (sk_X509_num(chain) > 0) SSL_CTX_clear_chain_certs(context);
   ERR_clear_error();
 }
 
@@ -161,7 +164,7 @@ absl::StatusOr<std::shared_ptr<const TlsContext>> TlsContext::Make(const TlsSett
     made->trust_->SetRevoked(made->revoked_.Entries());
   }
   if (!status.ok()) return status;
-  CompleteOwnChain(context);
+  SkipNeedlessChain(context);
   made->SetRules();
   return made;
 }

@@ -177,6 +177,20 @@ TEST_F(TlsContextTest, AnExpiredIntermediateInTheCaFileDoesNotHideItsRenewal) {
   EXPECT_THAT(said_of(""), HasSubstr("has expired"));
 }
 
+TEST_F(TlsContextTest, OnlyAChainWithoutIntermediatesIsFixedAtLoad) {
+  const TestAuthority intermediate("intermediate", &authority_);
+  const auto is_fixed = [&](const TestAuthority& issuer) {
+    const auto context = Make({}, TlsEnd::kAcceptor,
+                              FilesOf(issuer.Issue({}), intermediate.pem() + authority_.pem()));
+    EXPECT_TRUE(TestEnds(context, Make({}, TlsEnd::kDialer, FilesOf({}, authority_.pem()))).ready);
+    STACK_OF(X509)* chain = nullptr;
+    SSL_get0_chain_certs(context->NewSession(nullptr).get(), &chain);
+    return chain != nullptr;
+  };
+  EXPECT_TRUE(is_fixed(authority_));
+  EXPECT_FALSE(is_fixed(intermediate)) << "a renewal must replace it when it expires";
+}
+
 TEST_F(TlsContextTest, AForeignListAppliesIfTheIssuerHasNone) {
   EXPECT_THAT(SaidOfClient(authority_.Issue({}), other_.Revoke({7})), HasSubstr("it is revoked"));
   EXPECT_EQ(SaidOfClient(authority_.Issue({}), other_.Revoke({1})), "");

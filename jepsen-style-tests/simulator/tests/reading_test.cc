@@ -219,8 +219,8 @@ TEST_F(ReadingTest, AChangeOfSeveralKeysArrivesWholeWithoutARead) {
   const auto count = [transactions](const CallRecord& call) {
     *transactions += call.method == "/etcdserverpb.KV/Txn";
   };
-  const JsonConfig config(*Await(
-      Opening(process("a").NewClient(count), "a", {.layers = {"eu", "host"}})));
+  const JsonConfig config(
+      *Await(Opening(process("a").NewClient(count), "a", {.layers = {"eu", "host"}})));
   std::vector<json> values;
   config.OnChange([&](const json&, const json& now) { values.push_back(now); });
   Run(Seconds(2));

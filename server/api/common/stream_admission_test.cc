@@ -357,6 +357,19 @@ TEST_F(StreamRateLimitTest, EachWatchAndProgressRequestCountsButNoCancellation) 
   EXPECT_THAT(Received(stream), ElementsAre("created 2"));
 }
 
+TEST_F(StreamRateLimitTest, WatchesWithProgressAfterEventsCountInPairs) {
+  limits_.SetRules(ParseLimits("limits: [{per: all, requests: 2/min}]").value());
+  const Stream stream = Open();
+  WatchRequest request;
+  request.mutable_create_request()->set_key("a/1");
+  request.mutable_create_request()->set_progress_after_events(true);
+  for (int i = 0; i < 6; ++i) stream->ReceiveMessage(request);
+  EXPECT_THAT(
+      ReceivedAfterPuts(stream),
+      ElementsAre("created 0", "created 1", "created 2", "created 3", HasSubstr("rate limit"),
+                  HasSubstr("rate limit"), "a/1", "a/1", "a/1", "a/1", "progress"));
+}
+
 TEST_F(StreamRateLimitTest, TheBytesOfAStreamsFirstWatchCount) {
   limits_.SetRules(ParseLimits("limits: [{per: all, bytes: 10kB/min}]").value());
   const Stream first = Open();

@@ -147,10 +147,14 @@ class WatchCall : public StreamHandler, private kv::WatchSink {
     context_.node->apply().WakeWatches();
   }
 
-  // Opening the stream has counted as a request, which covers the stream's first watch.
+  // Opening the stream has counted as a request, which covers the stream's first watch. Watches with
+  // `progress_after_events` count in pairs, because a configuration reader needs more of them.
   void CreateWithinLimits(const kv::WatchCreate& create, size_t bytes) {
     const bool first = !std::exchange(any_create_, true);
-    const absl::Status status = CountMessage(context_, *call_, kPath, bytes, /*bytes_only=*/first);
+    const bool second = create.progress_after_events && pair_begun_;
+    const absl::Status status =
+        CountMessage(context_, *call_, kPath, bytes, /*bytes_only=*/first || second);
+    if (status.ok() && create.progress_after_events) pair_begun_ = !second;
     status.ok() ? CreateIfAllowed(create) : Reject(create, status);
   }
 
@@ -325,6 +329,7 @@ class WatchCall : public StreamHandler, private kv::WatchSink {
   std::unique_ptr<kv::WatchStream> stream_;
   bool judging_ = false;
   bool progress_due_ = false;
+  bool pair_begun_ = false;
   bool any_create_ = false;
   // Requests that arrived while judging_, before reading paused, with their sizes in bytes.
   std::deque<std::pair<WatchRequest, size_t>> waiting_;
