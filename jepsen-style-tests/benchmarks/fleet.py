@@ -1,16 +1,17 @@
-"""The rows of a fleet: thousands of quiet clients on three members with mutual TLS and authentication."""
+"""The rows of a fleet: thousands of quiet clients on three members with mutual TLS."""
 
+import contextlib
 import dataclasses
 import os
 import pathlib
 import statistics
 import time
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from typing import Any
 
 from benchmarks.production import secured_cluster
 from benchmarks.rows import Figure, Row
-from cluster import Binary, Cluster
+from cluster import Authority, Binary, Cluster, Tls
 from e2e.support.fleet import SETTLE_S, Command, Sessions, running_fleet
 
 IDLE_S = 10
@@ -37,6 +38,18 @@ FLEET_ROWS = (
     FleetRow("fleet-cpp-1500", 3, (Figure("lost", "sessions lost", lower_is_better=True, at_most=0),
                                    Figure("doubted", "in doubt", lower_is_better=True)), kind="restart", instances=1500, needs_go=False),
 )
+
+
+@contextlib.contextmanager
+def _cluster_without_users(binary: Binary, members: int) -> Iterator[tuple[Cluster, Tls]]:
+    def make_tls(directory: str) -> Tls:
+        authority = Authority(os.path.join(directory, "authority"))
+        return Tls(authority.cert, authority.issue(), authority.issue("instance"))
+
+    with Cluster(binary, members, tls=make_tls, flags=("--log-level=error",)) as cluster:
+        tls = cluster.leader().client_tls
+        assert tls is not None
+        yield cluster, tls
 
 
 def _usage(cluster: Cluster) -> tuple[float, float]:
@@ -88,7 +101,8 @@ def _largest(cluster: Cluster, fleet: Command) -> int:
 
 def measure(row: FleetRow, binary: Binary, program: Sequence[str]) -> dict[str, Any]:
     """Runs the row on a fresh cluster, and returns its figures. Raises RuntimeError if the fleet's program fails."""
-    with secured_cluster(binary, row.members) as (cluster, user), running_fleet(program, cluster, user) as fleet:
+    start = _cluster_without_users if row.needs_go else secured_cluster
+    with start(binary, row.members) as (cluster, user), running_fleet(program, cluster, user) as fleet:
         if row.kind == "costs":
             return _costs(cluster, fleet, row.instances)
         if row.kind == "largest":

@@ -31,8 +31,8 @@ func (f *fleet) join(count int) {
 	each(count, 32, func(i int) {
 		client := must(etcd.New(f.config))
 		session := must(concurrency.NewSession(client, concurrency.WithTTL(fleetTTL)))
-		put := must(client.Put(ctx, fmt.Sprint("b/instances/", f.size+i), "up", etcd.WithLease(session.Lease())))
-		changes := client.Watch(ctx, fleetSetting, etcd.WithRev(put.Header.Revision))
+		must(client.Put(ctx, fmt.Sprint("b/instances/", f.size+i), "up", etcd.WithLease(session.Lease())))
+		changes := client.Watch(ctx, fleetSetting)
 		go func() { <-session.Done(); f.lost.Add(1) }()
 		go func() {
 			for change := range changes {

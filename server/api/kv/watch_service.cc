@@ -147,8 +147,8 @@ class WatchCall : public StreamHandler, private kv::WatchSink {
     context_.node->apply().WakeWatches();
   }
 
-  // Opening the stream has counted as a request, which covers the stream's first watch. Watches with
-  // `progress_after_events` count in pairs, because a configuration reader needs more of them.
+  // Opening the stream has counted as a request, which covers the stream's first watch. Watches
+  // with `progress_after_events` count in pairs, because a configuration reader needs more of them.
   void CreateWithinLimits(const kv::WatchCreate& create, size_t bytes) {
     const bool first = !std::exchange(any_create_, true);
     const bool second = create.progress_after_events && pair_begun_;
