@@ -42,6 +42,7 @@ void ResetElectionTimer(CoreState& state) {
 }
 
 void AllowTimeForElection(CoreState& state) {
+  CHECK(state.vote != kNoNode);
   state.campaign_timeout = std::min(4 * state.campaign_timeout, state.config.election_timeout);
 }
 

@@ -27,11 +27,24 @@ type fleet struct {
 	seen, lost atomic.Int64
 }
 
+// register opens a session and puts a key on it. It retries, because the handshakes can overload a server.
+func register(client *etcd.Client, key string) (session *concurrency.Session, err error) {
+	for range 5 {
+		if session, err = concurrency.NewSession(client, concurrency.WithTTL(fleetTTL)); err != nil {
+			continue
+		}
+		if _, err = client.Put(ctx, key, "up", etcd.WithLease(session.Lease())); err == nil {
+			break
+		}
+		session.Orphan()
+	}
+	return
+}
+
 func (f *fleet) join(count int) {
 	each(count, 32, func(i int) {
 		client := must(etcd.New(f.config))
-		session := must(concurrency.NewSession(client, concurrency.WithTTL(fleetTTL)))
-		must(client.Put(ctx, fmt.Sprint("b/instances/", f.size+i), "up", etcd.WithLease(session.Lease())))
+		session := must(register(client, fmt.Sprint("b/instances/", f.size+i)))
 		changes := client.Watch(ctx, fleetSetting)
 		go func() { <-session.Done(); f.lost.Add(1) }()
 		go func() {
