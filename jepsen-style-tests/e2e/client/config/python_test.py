@@ -31,7 +31,7 @@ class ServiceTest(ReaderTest):
         return process
 
     def python(self, code):
-        return self.program(sys.executable, "-Bu", "-c", f"import os, sys, time, conclave\n{code}")
+        return self.program(sys.executable, "-B", "-c", f"import os, sys, time, conclave; sys.stdout.reconfigure(line_buffering=True)\n{code}")
 
     def ended(self, code, status=0):
         process = self.python(code)
