@@ -80,7 +80,7 @@ def main() -> int:
     assert re.search(r"Authentication: +enabled", output), output
     assert re.findall(r" voter +(\S+)", output) == [f"https://10.0.0.{n}:2380" for n in (1, 2, 3)], output
 
-    output = run_isolated(blocks("membership.md", "Cluster membership")[0])
+    output = run_isolated(blocks("membership.md", "Try it on one machine")[0])
     assert re.findall(r"^(\S+) +\w+ +voter", output, re.MULTILINE) == [f"127.0.0.1{n}" for n in (1, 2, 3)], output
     print(output, end="")
     assert run_isolated(STOPPED_WHILE_STARTING) == "status 143\n"

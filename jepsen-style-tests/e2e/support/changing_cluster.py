@@ -14,7 +14,7 @@ from cluster.waiting import ETCDCTL_HANG_LIMITS
 
 INTERRUPTED_WITHIN_S = 5
 
-# What a change may answer when the cluster is not ready for it: to be tried again (docs/operations/membership.md).
+# What a change may answer when the cluster is not ready for it: to be tried again (docs/reference/static-clusters.md).
 NOT_NOW = ("unhealthy cluster", "not enough started members", "in sync with leader", "no leader")
 # A change with one of these errors may have been applied. Its retry then fails with one of APPLIED.
 INTERRUPTED = ("timed out", "leader changed")

@@ -1,4 +1,4 @@
-"""Runs the commands of production.md, membership.md, upgrading.md and backup.md in docs/operations, and of the backup reference.
+"""Runs the commands of the manual's pages on deployment, membership, upgrades, backups, deleted keys and static clusters.
 
 The machines are simulated (machines.py), and an upgrade restarts the same program. Run the test as root to check file ownership too.
 
@@ -18,6 +18,7 @@ from e2e.api.restore.machines import DATA_DIR, SERVICE_UID, STATE_DIR, Machine, 
 from e2e.support.manual import blocks, restore_steps
 
 REFERENCE = "../reference/backup.md"
+STATIC = "../reference/static-clusters.md"
 MOVE_ASIDE = restore_steps("", [])["move_aside"]
 ALL_ORDERS = "conclavectl get orders/ --prefix"
 ORDERS = "orders/1\npaid\norders/2 b\ntwo lines\n\n\n"
@@ -142,7 +143,7 @@ def the_scheduled_backup_replaces_old_ones(_: Site, machines: list[Machine]) -> 
 
 def deleted_keys_are_copied_back(_: Site, machines: list[Machine]) -> None:
     machine = machines[0]
-    undelete = blocks("backup.md", "Keys were deleted by mistake")[0]
+    undelete = blocks("undelete.md", "Restore deleted keys")[0]
     before = header(machine)["revision"]
     machine.run("conclavectl backup run --to /var/backups/conclave &\ntrap 'kill $!; wait' EXIT\n"
                 "until conclavectl backup list /var/backups/conclave | grep ', verified'; do sleep 0.2; done")
@@ -152,7 +153,7 @@ def deleted_keys_are_copied_back(_: Site, machines: list[Machine]) -> None:
 
     assert machine.run("conclavectl del orders/ --prefix") == "2\n"
     machine.run(f"conclavectl compaction {header(machine)['revision']}")
-    extract, start, undelete = blocks("backup.md", "If the history is compacted")
+    extract, start, undelete = blocks("undelete.md", "If the history is compacted")
     machine.run((extract.replace("41", str(before)) + start).replace("backup.db", "before.db"))
     temporary = "--endpoints https://10.0.0.1:12379"
     wait_until(lambda: machine.shell(f"{ALL_ORDERS} {temporary}").returncode == 0, HANG_LIMIT_S, "the temporary member to serve")
@@ -168,7 +169,7 @@ def a_certificate_resets_the_root_password(_: Site, machines: list[Machine]) -> 
 
 
 def a_member_without_its_data_rejoins(_: Site, machines: list[Machine]) -> None:
-    machines[2].run(blocks("membership.md", "Healing")[0])
+    machines[2].run(blocks("membership.md", "Replace a member")[0])
     wait_voting(machines)
     expect_cluster_of_three(machines)
 
@@ -184,7 +185,7 @@ def a_survivor_recovers_the_cluster(_: Site, machines: list[Machine]) -> None:
     cluster, member = re.findall(r"^(?:Cluster:|m1) +(\w+)", survivor.run(look_up), re.MULTILINE)
     survivor.run(restart.replace("CLUSTER_ID", cluster).replace("MEMBER_ID", member))
     for machine in lost:
-        machine.run(blocks("membership.md", "Healing")[0])
+        machine.run(blocks("membership.md", "Replace a member")[0])
     wait_voting(machines)
     expect_cluster_of_three(machines)
     assert header(survivor)["cluster_id"] != cluster_id
@@ -249,17 +250,17 @@ def backups_are_restored_after_a_total_loss(_: Site, machines: list[Machine]) ->
 
 def a_static_cluster_is_deployed(site: Site, machines: list[Machine]) -> None:
     first = machines[0]
-    first.run(production("Create the certificates with OpenSSL"))
+    first.run(blocks(STATIC, "Create the certificates with OpenSSL")[0])
     for machine in machines:
         # Only the first member can win the first election. After its restart, a stalled machine causes no election.
         machine.cluster_flags = [] if machine is first else [LONG_ELECTION_TIMEOUT]
         own = f"name={machine.name} address={machine.address}"
-        machine.run(production("Configure and start the members").replace("name=m1 address=10.0.0.1", own))
+        machine.run(blocks(STATIC, "Configure and start the members")[0].replace("name=m1 address=10.0.0.1", own))
     for machine in machines:
         machine.wait_ready()
     first.cluster_flags = [LONG_ELECTION_TIMEOUT]
     first.run("systemctl restart conclave")
-    site.exports, enable = blocks("production.md", "Enable authentication")
+    site.exports, enable = blocks(STATIC, "Enable authentication")
     first.run(enable, typed="secret\nsecret\n")
     assert re.search(r"Authentication: +enabled", first.run("conclavectl status"))
     first.run("conclavectl put orders/1 paid\n" r"printf 'two lines\n\n' | conclavectl put 'orders/2 b'")
@@ -268,7 +269,7 @@ def a_static_cluster_is_deployed(site: Site, machines: list[Machine]) -> None:
 
 
 def a_lost_member_is_replaced(_: Site, machines: list[Machine]) -> None:
-    remove, rejoin = blocks("membership.md", "Replace a member")
+    remove, rejoin = blocks(STATIC, "Replace a member")
     machines[2].terminate()
     shutil.rmtree(machines[2].path(DATA_DIR))
     machines[0].run(remove)
@@ -284,7 +285,7 @@ def a_survivor_forms_a_new_cluster(_: Site, machines: list[Machine]) -> None:
     for machine in lost:
         machine.kill()
     survivor.run(reference("Force a new cluster"))
-    rejoin = blocks("membership.md", "Replace a member")[1]
+    rejoin = blocks(STATIC, "Replace a member")[1]
     for machine in lost:
         machine.run(rejoin.replace("m3", machine.name).replace("10.0.0.3", machine.address))
     # Stopping the survivor costs the quorum unless both others are voters, and only a voter can lead.

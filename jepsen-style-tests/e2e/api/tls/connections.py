@@ -167,7 +167,7 @@ def replace(cluster: Cluster, authority: Authority, tls: Tls, times: int) -> Non
 
 
 def replace_authority(ctl: str, cluster: Cluster, tls: Tls, directory: str) -> None:
-    """Everybody moves to another authority, as docs/operations/security.md says, while a client of the C++ library watches."""
+    """Everybody moves to another authority, as static-clusters.md says, while a client of the C++ library watches."""
     newer = Authority(os.path.join(directory, "newer"), "newer")
 
     def install(file: str, *sources: str) -> None:

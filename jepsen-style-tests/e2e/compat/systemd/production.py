@@ -1,4 +1,4 @@
-"""Follows production.md and troubleshooting.md with the Debian packages, real systemd and Debian's Prometheus. Needs root.
+"""Follows production.md and monitoring.md with the Debian packages, real systemd and Debian's Prometheus. Needs root.
 
 The alerting rules run unchanged, so most of the time is spent waiting for them.
 """
@@ -98,7 +98,7 @@ def monitor(site: Site) -> None:
     shutil.copytree(f"{site.members[0].root}{RULES}", f"{admin.root}{RULES}")
     admin.write("root/cases.yml", promtool_cases(RULES))
     admin.run("promtool test rules cases.yml")
-    page = (REPOSITORY / "docs/operations/troubleshooting.md").read_text(encoding="utf-8")
+    page = (REPOSITORY / "docs/operations/monitoring.md").read_text(encoding="utf-8")
     path, settings = re.findall(r"```yaml\n# (/etc/prometheus/\S+)\n(.*?)```", page, re.DOTALL)[0]
     admin.write(path, settings)
     assert "disabled" in admin.failure_of("systemctl is-enabled conclave-backup")
