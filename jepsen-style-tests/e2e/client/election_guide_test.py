@@ -1,4 +1,4 @@
-"""Runs two copies of the program that the election guide starts with, and kills the leader."""
+"""Runs two copies of the program that docs/guides/elections-cpp.md starts with, and kills the leader."""
 
 import pathlib
 import re

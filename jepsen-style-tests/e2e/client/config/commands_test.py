@@ -69,7 +69,7 @@ class ApplyTest(StoreTest):
         return self.config("apply", str(self.folder / "git"), *words, **options)
 
     def test_the_commands_of_the_guide_work(self):
-        script = pages.commands(pages.GUIDE, "Configuration from git", "Permissions") + AFTER_THE_GUIDE
+        script = pages.all_commands(pages.GIT) + pages.commands(pages.GUIDE, "Permissions") + AFTER_THE_GUIDE
         path = f"{BIN}:{os.environ['PATH']}"
         done = subprocess.run(["bash", "-ec", script], cwd=self.folder, env=self.tool.environment | {"PATH": path}, text=True,
                               capture_output=True, timeout=HANG_LIMIT_S, check=False)

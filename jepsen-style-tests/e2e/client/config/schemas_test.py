@@ -14,12 +14,12 @@ from e2e.support.tool import Tool
 
 
 def guide(tool):
-    examples = pages.commands(pages.GUIDE, "Schemas") + pages.commands(pages.REFERENCE, "JSON Schema")
+    examples = pages.all_commands(pages.SCHEMAS) + pages.commands(pages.REFERENCE, "JSON Schema")
     script = 'conclavectl() { "$TOOL" "$@"; }\n' + examples
     subprocess.run(["bash", "-ec", script], cwd=tool.folder, env=tool.environment | {"TOOL": os.path.abspath(tool.program)},
                    stdout=subprocess.DEVNULL, check=True, timeout=HANG_LIMIT_S)
     tool.run("config", "publish", tool.file("checkout.json", {"per_second": 20}))
-    [error] = pages.blocks(pages.GUIDE, "Schemas", "text")
+    [error] = pages.all_blocks(pages.SCHEMAS, "text")
     assert error.strip() in tool.run("config", "publish", tool.file("checkout.json", {"per_secnod": 1}), status=3)
     assert "must be at most 65535" in tool.run("config", "publish", tool.file("proxy.json", {"port": 70000}), status=3)
 

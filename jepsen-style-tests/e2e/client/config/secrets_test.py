@@ -65,7 +65,7 @@ def diffs_are_masked(tool):
 
 
 def the_guide_shows_the_real_diff(tool):
-    [shown] = pages.blocks(pages.GUIDE, "Schemas", "diff")
+    [shown] = pages.all_blocks(pages.SCHEMAS, "diff")
     tool.run("config", "schema", "db.yaml", tool.file("schema.json", SCHEMA))
     for password in ("hunter1", "hunter2"):
         tool.run("config", "publish", tool.file("db.yaml", f"user: shop\npassword: {password}\n"))

@@ -1,4 +1,4 @@
-"""Runs the programs and commands for other languages in docs/guides/elections.md. Tier 2 runs the class Quick."""
+"""Runs the programs and commands of docs/guides/elections-other-languages.md. Tier 2 runs the class Quick."""
 
 import os
 import re
@@ -17,7 +17,9 @@ from e2e.support.settings import CTL
 from e2e.support.shell import code_blocks
 
 EXAMPLES = REPOSITORY / "client/examples/lead"
-# The two forms of a single term that the page names.
+GUIDE = REPOSITORY / "docs/guides/elections-other-languages.md"
+REFERENCE = REPOSITORY / "docs/reference/elections.md"
+# The two forms of a single term that the reference names.
 ONE_TERM = """\
 import conclave
 
@@ -45,9 +47,8 @@ asyncio.run(main())
 """
 
 
-def blocks(language):
-    section = (REPOSITORY / "docs/guides/elections.md").read_text().split("\n## Other languages\n")[1].split("\n## ")[0]
-    return [text for kind, text in code_blocks(section) if kind == language]
+def blocks(language, page=GUIDE):
+    return [text for kind, text in code_blocks(page.read_text()) if kind == language]
 
 
 class GuideTest(ElectionTest):
@@ -116,7 +117,7 @@ class Quick(GuideTest):
     def test_c(self):
         for path in (EXAMPLES / "leader.c", REPOSITORY / "client/c/conclave_lead.h"):
             shutil.copy(path, self.folder)
-        self.shell(blocks("sh")[1])
+        self.shell(blocks("sh")[0])
         self.check_service(b"c", self.folder / "leader")
 
 
@@ -163,7 +164,7 @@ class Full(GuideTest):
             self.assertIn("conclave/py.typed", archive.namelist())
             self.assertEqual({name.split("/")[0] for name in archive.namelist()}, {"conclave", f"conclave_lead-{version}.dist-info"})
         del self.environment["PYTHONPATH"]
-        for command in (f"pip install --no-index {wheel}", *blocks("sh")[0].replace("/src/conclave", str(self.folder)).splitlines()):
+        for command in (f"pip install --no-index {wheel}", *blocks("sh", REFERENCE)[0].replace("/src/conclave", str(self.folder)).splitlines()):
             self.shell(f"venv/bin/{command}")
             self.check_one_term(self.folder / "venv/bin/python", ONE_TERM)
             self.shell("venv/bin/pip uninstall --yes conclave-lead")

@@ -1,4 +1,4 @@
-"""Runs the table "How long a leader leads" of docs/guides/elections.md against every binding. Tier 2 runs the class Quick."""
+"""Runs the table "How long a leader leads" of docs/reference/elections.md against every binding. Tier 2 runs the class Quick."""
 
 import select
 import signal

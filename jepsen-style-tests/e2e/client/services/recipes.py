@@ -23,7 +23,7 @@ from e2e.support.settings import DRIVER, SERVER, TIMING
 TTL_S = 3
 DEFAULT_TTL_S = 10  # HoldOptions::ttl
 DEFAULT_TIMEOUT_S = 5  # ClientOptions::timeout
-AT_ONCE_S = 0.1  # docs/guides/elections.md: a release is followed "at once"
+AT_ONCE_S = 0.1  # docs/reference/elections.md: a release is followed "at once"
 
 
 def etcdctl(cluster: Cluster, *arguments: str) -> list[str]:
