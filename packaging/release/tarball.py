@@ -26,6 +26,8 @@ def bundle_libraries(root: pathlib.Path) -> list[libraries.Library]:
     folder.mkdir(parents=True)
     for library in bundled:
         shutil.copyfile(library.path, folder / library.name)
+        if library.name in libraries.REPLACEMENTS:
+            run("strip", "--strip-unneeded", folder / library.name)
     # Unlike DT_RUNPATH, DT_RPATH also applies to indirect dependencies, so the libraries stay as Debian built them.
     # It also takes precedence over a user's LD_LIBRARY_PATH.
     for program in programs:
@@ -33,6 +35,7 @@ def bundle_libraries(root: pathlib.Path) -> list[libraries.Library]:
     loaded = libraries.loaded_by(programs)
     if outside := [library.name for library in bundled if loaded[library.name].parent != folder]:
         raise ReleaseError(f"the programs still load the system's {', '.join(outside)}; check the libraries for a DT_RUNPATH")
+    libraries.check_symbol_versions(root, libraries.glibc_version())
     return bundled
 
 
@@ -41,8 +44,8 @@ def write_notices(folder: pathlib.Path, bundled: list[libraries.Library]) -> Non
     shutil.copytree("/usr/share/common-licenses", folder / "common-licenses", symlinks=True)
     rows = [("LIBRARY", "PACKAGE", "VERSION", "SOURCE")]
     for library in bundled:
-        shutil.copyfile(f"/usr/share/doc/{library.package}/copyright", folder / f"{library.package}.copyright")
-        rows.append((library.name, library.package, library.version, f"{library.source}={library.source_version}"))
+        (folder / f"{library.package}.copyright").write_bytes(b"\n".join(path.read_bytes() for path in library.notices))
+        rows.append((library.name, library.package, library.version, library.source))
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
     lines = ["  ".join(map(str.ljust, row, widths)).rstrip() + "\n" for row in rows]
     (folder / "LIBRARIES").write_text("".join(lines), encoding="utf-8")
