@@ -8,6 +8,7 @@ import http.server
 import re
 import ssl
 import threading
+import time
 import urllib.parse
 from collections.abc import Callable
 from email.message import Message
@@ -33,6 +34,9 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
     def log_message(self, *_: object) -> None:
         pass
+
+    def date_time_string(self, _timestamp: float | None = None) -> str:
+        return super().date_time_string(time.time() + self.server.skew_s)
 
     def is_signed(self, path: str, query: dict[str, str], body: bytes) -> bool:
         (scope, names, given), = re.findall(r"Credential=[^/]*/(\S*), SignedHeaders=(\S*), Signature=(\w+)", self.headers["Authorization"])
@@ -73,6 +77,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
         path, query = urllib.parse.unquote(url.path), dict(urllib.parse.parse_qsl(url.query))
         if not self.is_signed(path, query, body):
             return error(403, "SignatureDoesNotMatch")
+        if abs(datetime.datetime.fromisoformat(self.headers["x-amz-date"]).timestamp() - time.time() - self.server.skew_s) > 15 * 60:
+            return error(403, "RequestTimeTooSkewed")
         if self.server.identity_token and self.headers["x-amz-security-token"] != f"session/{self.server.identity_token}":
             return error(400, "ExpiredToken")
         key, objects = path.removeprefix("/bucket/"), self.server.objects
@@ -116,6 +122,7 @@ class Mock(http.server.ThreadingHTTPServer):
         self.requests: list[Message] = []
         self.fault: Callable[[Handler], Response | str | None] = lambda _: None
         self.page, self.identity_token = page, ""
+        self.skew_s = 0  # the clock of S3 is so far ahead
         if pair is not None:
             context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
             context.load_cert_chain(pair.cert, pair.key)

@@ -2,8 +2,11 @@
 
 #include <curl/curl.h>
 #include <fmt/format.h>
+#include <unistd.h>
 
+#include <algorithm>
 #include <array>
+#include <cstdlib>
 #include <memory>
 #include <mutex>
 #include <pugixml.hpp>
@@ -20,6 +23,41 @@ namespace {
 
 constexpr long kConnectSeconds = 10;
 constexpr long kStalledSeconds = 30;
+
+// Amazon's SDKs retry these codes, and all that contain "Throttl", with any HTTP status.
+constexpr std::string_view kTemporaryCodes[] = {
+    // Throttling.
+    "SlowDown", "TooManyRequestsException", "RequestLimitExceeded", "BandwidthLimitExceeded",
+    "LimitExceededException", "PriorRequestNotComplete",
+    // A failed transfer or a conflict.
+    "RequestTimeout", "RequestTimeoutException", "BadDigest", "InternalError", "OperationAborted",
+    // Clock skew, or a request that was delayed after it was signed.
+    "RequestTimeTooSkewed", "RequestExpired", "RequestInTheFuture",
+    // STS cannot reach the identity provider, or the token file is due to be replaced.
+    "IDPCommunicationError", "InvalidIdentityToken", "ExpiredTokenException"};
+
+// libcurl knows only the paths of the system that built it, but the tarball also runs on others.
+void UseSystemCas(CURL* curl) {
+  char* built_in = nullptr;
+  curl_easy_getinfo(curl, CURLINFO_CAINFO, &built_in);
+  const char* const files[] = {std::getenv("SSL_CERT_FILE"),
+                               built_in,
+                               "/etc/ssl/certs/ca-certificates.crt",  // Debian, Ubuntu
+                               "/etc/pki/tls/certs/ca-bundle.crt",    // RHEL, Amazon Linux
+                               "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem",  // Fedora
+                               "/etc/ssl/ca-bundle.pem",                             // SUSE
+                               "/etc/ssl/certs/ca-bundle.crt",
+                               "/etc/ssl/cert.pem"};
+  const auto* const found = std::ranges::find_if(
+      files, [](const char* path) { return path != nullptr && access(path, R_OK) == 0; });
+  // A missing file would fail the request even if the folder has the CA.
+  const char* const file = found == std::end(files) ? nullptr : *found;
+  curl_easy_setopt(curl, CURLOPT_CAINFO, file);
+  curl_easy_setopt(curl, CURLOPT_PROXY_CAINFO, file);
+  if (const char* const folder = std::getenv("SSL_CERT_DIR"); folder != nullptr && *folder != 0) {
+    curl_easy_setopt(curl, CURLOPT_CAPATH, folder);
+  }
+}
 
 // The data of libcurl's callbacks.
 struct S3Transfer {
@@ -102,6 +140,7 @@ class CurlClient {
       curl_easy_setopt(curl, CURLOPT_CUSTOMREQUEST, "DELETE");
     }
     curl_easy_setopt(curl, CURLOPT_HTTPHEADER, headers);
+    UseSystemCas(curl);
     if (!ca_file_.empty()) {
       curl_easy_setopt(curl, CURLOPT_CAINFO, ca_file_.c_str());
       // Otherwise libcurl also trusts the system's folder of CAs.
@@ -124,6 +163,11 @@ class CurlClient {
     curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &response.status);
     curl_header* etag = nullptr;
     response.has_etag = curl_easy_header(curl, "etag", 0, CURLH_HEADER, -1, &etag) == CURLHE_OK;
+    if (curl_header* date = nullptr;
+        curl_easy_header(curl, "date", 0, CURLH_HEADER, -1, &date) == CURLHE_OK) {
+      const time_t seconds = curl_getdate(date->value, nullptr);
+      if (seconds > 0) response.date = absl::FromTimeT(seconds);
+    }
     curl_easy_reset(curl);  // keeps the connection
     curl_slist_free_all(headers);
     if (code != CURLE_OK) return TransportError(code, details.data());
@@ -154,9 +198,8 @@ absl::Status ResponseError(const HttpResponse& response) {
   std::string text = fmt::format("HTTP {}", status);
   if (!code.empty()) text += fmt::format(" {:.100}: {:.300}", code, error.child_value("Message"));
   if (status == 507) return absl::ResourceExhaustedError(text);
-  if (status >= 500 || status == 408 || status == 429 || code == "RequestTimeout" ||
-      code == "SlowDown" || code.starts_with("Throttling") || code == "OperationAborted" ||
-      code == "IDPCommunicationError") {
+  if ((status >= 500 && status != 501) || status == 408 || status == 429 ||
+      code.find("Throttl") != code.npos || std::ranges::count(kTemporaryCodes, code) > 0) {
     return absl::UnavailableError(text);
   }
   // Amazon has no quotas, so each server has its own code for them.
@@ -165,7 +208,8 @@ absl::Status ResponseError(const HttpResponse& response) {
   }
   // A proxy without a route also answers with 404.
   if (status == 404 && code == "NoSuchKey") return absl::NotFoundError(text);
-  if (code == "ExpiredToken" || code == "InvalidToken" || code == "InvalidAccessKeyId") {
+  if (code == "ExpiredToken" || code == "TokenRefreshRequired" || code == "InvalidToken" ||
+      code == "InvalidAccessKeyId") {
     return absl::UnauthenticatedError(text);
   }
   if (status / 100 == 3) text += "; check --s3-region and --s3-endpoint";

@@ -5,11 +5,13 @@
 #include <atomic>
 #include <functional>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "absl/time/time.h"
 
 namespace conclave::backup {
 
@@ -24,13 +26,15 @@ struct HttpResponse {
   long status = 0;
   std::string body = {};
   bool has_etag = false;
+  std::optional<absl::Time> date = {};  // by the server's clock
 };
 
 // Sends a request once. Fails if no complete response arrives.
 using HttpClient = std::function<absl::StatusOr<HttpResponse>(const HttpRequest&)>;
 
 // Returns a client that keeps its connections and follows no redirect. It trusts only `ca_file`,
-// unless that is empty. Requests fail with Cancelled once `cancelled` is true, unless it is null.
+// or the system's CAs if that is empty. Requests fail with Cancelled once `cancelled` is true,
+// unless it is null.
 HttpClient MakeHttpClient(std::string ca_file, const std::atomic<bool>* cancelled);
 
 // Returns the error that a response reports: with the codes of ObjectStore, or Unauthenticated if

@@ -93,6 +93,20 @@ TEST(S3SettingsTest, UsesAWebIdentityUnlessKeysOrAFileAreNamed) {
   }
 }
 
+TEST(S3ErrorTest, ClassifiesCodesAsAmazonsSdksDo) {
+  const auto error = [](long status, const char* code) {
+    return ResponseError({status, fmt::format("<Error><Code>{}</Code></Error>", code)});
+  };
+  for (const char* code :
+       {"RequestThrottled", "RequestLimitExceeded", "BadDigest", "RequestTimeTooSkewed",
+        "InvalidIdentityToken", "ExpiredTokenException"}) {
+    EXPECT_TRUE(absl::IsUnavailable(error(400, code))) << code;
+  }
+  EXPECT_TRUE(absl::IsUnauthenticated(error(400, "TokenRefreshRequired")));
+  EXPECT_TRUE(absl::IsFailedPrecondition(error(403, "AccessDenied")));
+  EXPECT_TRUE(absl::IsFailedPrecondition(error(501, "NotImplemented")));
+}
+
 TEST(CredentialProviderTest, RenewsEarlyAndOutlastsAnOutageOfTheTokenService) {
   const auto folder = ScratchFolder::Create(::testing::TempDir());
   S3Settings settings;

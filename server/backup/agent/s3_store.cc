@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include <openssl/evp.h>
 
+#include <atomic>
 #include <pugixml.hpp>
 #include <utility>
 
@@ -17,10 +18,16 @@
 namespace conclave::backup {
 namespace {
 
-// Detects an error page that a proxy has sent with status 200 in place of an object's response.
+// A smaller difference between the clocks does not explain a rejected signature.
+constexpr absl::Duration kClockSkewMin = absl::Minutes(4);
+// The agent dates and prunes objects by its own clock, so a clock that is far off must not write.
+constexpr absl::Duration kWriteSkewMax = absl::Hours(2);
+
+// Detects an error that S3 or a proxy has sent with status 200.
 bool IsErrorPage(const HttpRequest& request, const HttpResponse& response) {
   const bool is_listing = absl::StrContains(request.url, '?');
-  return !is_listing && !response.has_etag &&
+  if (is_listing) return absl::StrContains(response.body, "<Error>");
+  return !response.has_etag &&
          absl::StartsWith(absl::StripLeadingAsciiWhitespace(response.body), "<");
 }
 
@@ -105,15 +112,23 @@ class S3Store : public ObjectStore {
   }
 
   absl::StatusOr<std::string> Attempt(HttpRequest request) {
-    const absl::StatusOr<S3Credentials> credentials = credentials_.Get(absl::Now());
+    absl::Duration skew = absl::Seconds(skew_seconds_.load());
+    if (request.method != "GET" && absl::AbsDuration(skew) > kWriteSkewMax) skew = {};
+    const absl::StatusOr<S3Credentials> credentials = credentials_.Get(absl::Now() + skew);
     if (!credentials.ok()) return credentials.status();
-    SignS3Request(*credentials, settings_.region, absl::Now(), request);
+    SignS3Request(*credentials, settings_.region, absl::Now() + skew, request);
     absl::StatusOr<HttpResponse> response = http_(request);
     if (!response.ok()) return response.status();
     if (response->status / 100 != 2) {
-      const absl::Status error = ResponseError(*response);
+      absl::Status error = ResponseError(*response);
       if (absl::IsUnauthenticated(error)) credentials_.Discard(*credentials);
-      return error;
+      // Servers differ in their codes for clock skew, so the date decides.
+      const absl::Duration measured = response->date ? *response->date - absl::Now() : skew;
+      const bool is_rejected = response->status >= 400 && response->status <= 403;
+      if (!is_rejected || absl::AbsDuration(measured - skew) < kClockSkewMin) return error;
+      skew_seconds_ = absl::ToInt64Seconds(measured);
+      return absl::UnavailableError(
+          fmt::format("{}; synchronize this machine's clock", MessageOf(error)));
     }
     if (IsErrorPage(request, *response)) {
       return absl::UnavailableError(
@@ -126,6 +141,7 @@ class S3Store : public ObjectStore {
   const HttpClient http_;
   const RetryPolicy retry_;
   CredentialProvider credentials_{settings_, http_};
+  std::atomic<int64_t> skew_seconds_ = 0;  // the server's clock minus this machine's
 };
 
 }  // namespace

@@ -1,12 +1,14 @@
 """`conclavectl backup` against a mock of S3 on loopback: errors, throttling and credentials."""
 
 import itertools
+import shutil
+import subprocess
 import tempfile
 import threading
 import unittest
 from pathlib import Path
 
-from cluster import HANG_LIMIT_S, Authority, Binary, Cluster
+from cluster import HANG_LIMIT_S, Authority, Binary, Cluster, wait_until
 from e2e.support import rpc
 from e2e.support.backup_agent import Agent, backup, restore_member, timelines
 from e2e.support.s3_mock import ROLE, SECRET, Mock, error
@@ -125,6 +127,26 @@ class S3ErrorsTest(unittest.TestCase):
                 self.assertIn(message, backup("list", URL, status=1, environment=self.mock.environment))
                 self.assertEqual(len(self.mock.requests), requests)
 
+    def test_retries_a_listing_that_fails_with_status_200(self) -> None:
+        self.mock.fault = lambda _: error(200, "InternalError") if len(self.mock.requests) == 1 else None
+        self.assertIn("no backup", backup("list", URL, environment=self.mock.environment))
+
+    def test_signs_with_the_servers_time_after_clock_skew(self) -> None:
+        for skew_s in (-3600, 86400):
+            self.mock.skew_s = skew_s
+            self.assertIn("no backup", backup("list", URL, environment=self.mock.environment))
+        self.assertEqual(len(self.mock.requests), 4)
+        self.assertIn("SignatureDoesNotMatch", backup("list", URL, status=1, environment=self.mock.environment | {"AWS_SECRET_ACCESS_KEY": "x"}))
+        self.assertEqual(len(self.mock.requests), 6)
+
+    def test_writes_only_with_a_small_clock_skew(self) -> None:
+        self.mock.skew_s = -86400
+        with Cluster(Binary.of(SERVER)) as cluster, Agent(URL, cluster.endpoints, environment=self.mock.environment) as agent:
+            wait_until(lambda: "synchronize this machine's clock" in agent.log(), HANG_LIMIT_S, "a rejected upload")
+            self.assertEqual(self.mock.objects, {})
+            self.mock.skew_s = -3600
+            agent.wait_above("segments_total")
+
     def test_takes_credentials_only_from_a_file_or_the_environment(self):
         endpoint = f"--s3-endpoint={self.mock.environment['AWS_ENDPOINT_URL']}"
         self.assertIn("no S3 credentials", backup("list", URL, endpoint, status=1))
@@ -143,3 +165,9 @@ class S3ErrorsTest(unittest.TestCase):
             self.assertIn("--s3-ca-file", backup("list", URL, status=1, environment=secure.environment))
             self.assertEqual(secure.requests, [])
             self.assertIn("no backup", backup("list", URL, f"--s3-ca-file={authority.cert}", environment=secure.environment))
+            shutil.copy(authority.cert, self.directory)
+            subprocess.run(["openssl", "rehash", self.directory], check=True)
+            other = Authority(f"{self.directory}/other")
+            for store in ({"SSL_CERT_FILE": str(authority.cert)}, {"SSL_CERT_DIR": self.directory}):
+                backup("list", URL, environment=secure.environment | store)
+                backup("list", URL, f"--s3-ca-file={other.cert}", status=1, environment=secure.environment | store)
