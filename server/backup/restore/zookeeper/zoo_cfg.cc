@@ -57,11 +57,12 @@ bool ParsePeerAddress(std::string_view text, ServerLine& server) {
          (role == "participant" || role == "observer");
 }
 
-bool ParseClientAddress(std::string_view text, ServerLine& server) {
+bool ParseClientAddress(std::string_view text, ClientAddress& address) {
+  if (TrimSpace(text).empty()) return true;
   const std::vector<std::string> parts = SplitAddress(text);
-  if (parts.size() == 2) server.client_host = parts[0];
-  server.client_port = ParseInteger(parts.back(), 1, kPortMax).value_or(0);
-  return parts.size() <= 2 && server.client_port != 0;
+  if (parts.size() == 2) address.host = parts[0];
+  address.port = ParseInteger(parts.back(), 1, kPortMax).value_or(0);
+  return parts.size() <= 2 && address.port != 0;
 }
 
 }  // namespace
@@ -163,13 +164,16 @@ std::vector<ServerLine> TakeServers(ZooCfg& cfg) {
     const std::optional<int64_t> id =
         ParseInteger(line->key.substr(kPrefix.size()), 0, std::numeric_limits<int64_t>::max());
     ServerLine server{.line = line, .id = id.value_or(0)};
-    const std::vector<std::string> parts = absl::StrSplit(line->value, ';', absl::SkipEmpty());
-    if (!id || parts.empty() || parts.size() > 2 ||
-        !ParsePeerAddress(TrimSpace(parts[0]), server) ||
-        (parts.size() == 2 && !ParseClientAddress(parts[1], server))) {
-      cfg.Fail(*line,
-               fmt::format("expected server.ID=HOST:PORT:PORT[:observer][;[HOST:]PORT], not {}",
-                           config::Quoted(line->value)));
+    std::vector<std::string> parts = absl::StrSplit(line->value, absl::MaxSplits(';', 3));
+    parts.resize(4);
+    if (!id || !ParsePeerAddress(TrimSpace(parts[0]), server) ||
+        !ParseClientAddress(parts[1], server.client) ||
+        !ParseClientAddress(parts[2], server.secure_client) || !parts[3].empty()) {
+      cfg.Fail(
+          *line,
+          fmt::format("expected "
+                      "server.ID=HOST:PORT:PORT[:observer][;[HOST:]PORT][;[HOST:]TLS_PORT], not {}",
+                      config::Quoted(line->value)));
       continue;
     }
     if (parts[0].find('|') != std::string::npos) {

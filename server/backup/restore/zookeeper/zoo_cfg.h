@@ -56,15 +56,23 @@ class ZooCfg {
 // Returns the decimal number, or nullopt if the text is not one from `min` to `max`.
 std::optional<int64_t> ParseInteger(std::string_view text, int64_t min, int64_t max);
 
-// A line `server.ID=HOST:QUORUM_PORT:ELECTION_PORT[:ROLE][;[CLIENT_HOST:]CLIENT_PORT]`.
+// `[HOST:]PORT`. The port is 0 if the address is absent.
+struct ClientAddress {
+  std::string host = {};
+  int64_t port = 0;
+
+  bool operator==(const ClientAddress&) const = default;
+};
+
+// A line `server.ID=HOST:QUORUM_PORT:ELECTION_PORT[:ROLE][;[CLIENT][;SECURE_CLIENT]]`.
 struct ServerLine {
   Line* line = nullptr;
   int64_t id = 0;
   std::string host = {};  // an IPv6 address has no brackets
   int64_t port = 0;       // the quorum port
   bool observer = false;
-  std::string client_host = {};
-  int64_t client_port = 0;
+  ClientAddress client = {};
+  ClientAddress secure_client = {};
 };
 
 // Takes the servers, ordered by their IDs. An invalid line sets the status of `cfg`.

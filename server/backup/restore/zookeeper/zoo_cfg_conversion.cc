@@ -165,8 +165,8 @@ class Converter {
     const ServerLine& first = servers_.front();
     std::vector<std::string_view> hosts;
     for (const ServerLine& server : servers_) {
-      if (server.observer || IsWildcardHost(server.host) ||
-          server.client_port != first.client_port || server.client_host != first.client_host) {
+      if (server.observer || IsWildcardHost(server.host) || server.client != first.client ||
+          server.secure_client != first.secure_client) {
         return false;
       }
       hosts.push_back(MachineOf(server.host));
@@ -194,25 +194,35 @@ class Converter {
     return port == 0 ? std::nullopt : port;
   }
 
+  // Adds the URL from the server's line, or else from `key`. Returns the key of the line that has
+  // the port, or "" if there is none.
+  std::string AddListener(std::string_view scheme, const std::string& key,
+                          ClientAddress ServerLine::*field, std::vector<std::string>& urls) {
+    const std::string host_key = key + "Address";
+    const std::string host = cfg_.TakeText(host_key);
+    const std::optional<int64_t> port = TakePort(key);
+    const ServerLine* const server = own_ != nullptr || servers_.empty() ? own_ : &servers_.front();
+    if (server == nullptr || (server->*field).port == 0) {
+      if (port) urls.push_back(ListenUrl(scheme, host, *port, host_key));
+      return port ? key : "";
+    }
+    const ClientAddress& address = server->*field;
+    const bool has_host = host.empty() || !IsWildcardHost(address.host);
+    urls.push_back(ListenUrl(scheme, has_host ? address.host : host, address.port,
+                             has_host ? server->line->key : host_key));
+    if (port && port != address.port) {
+      cfg_.Note(key, fmt::format("is overridden by {}", server->line->place));
+    }
+    return server->line->key;
+  }
+
   void ConvertListeners() {
     std::vector<std::string> urls;
-    const std::string host = cfg_.TakeText("clientPortAddress");
-    const std::optional<int64_t> port = TakePort("clientPort");
-    const ServerLine* const server = own_ != nullptr || servers_.empty() ? own_ : &servers_.front();
-    if (server != nullptr && server->client_port != 0) {
-      const bool has_host = host.empty() || !IsWildcardHost(server->client_host);
-      urls.push_back(ListenUrl("http", has_host ? server->client_host : host, server->client_port,
-                               has_host ? server->line->key : "clientPortAddress"));
-      if (port && port != server->client_port) {
-        cfg_.Note("clientPort", fmt::format("is overridden by {}", server->line->place));
-      }
-    } else if (port) {
-      urls.push_back(ListenUrl("http", host, *port, "clientPortAddress"));
-    }
-    const std::string secure_host = cfg_.TakeText("secureClientPortAddress");
-    if (const std::optional<int64_t> secure = TakePort("secureClientPort")) {
-      urls.push_back(ListenUrl("https", secure_host, *secure, "secureClientPortAddress"));
-      ConvertTls("ssl.", "secureClientPort", "client-transport-security");
+    AddListener("http", "clientPort", &ServerLine::client, urls);
+    const std::string secure =
+        AddListener("https", "secureClientPort", &ServerLine::secure_client, urls);
+    if (!secure.empty()) {
+      ConvertTls("ssl.", secure, "client-transport-security");
     } else {
       NoteUnusedTls("ssl.", "there is no secureClientPort");
     }
@@ -389,15 +399,32 @@ class Converter {
     CopyText("DigestAuthenticationProvider.superDigest", "zookeeper-super-digest");
     CopyText("superUser", "zookeeper-super-user");
     CopyText("X509AuthenticationProvider.superUser", "zookeeper-super-user");
+    for (const Line* const line : cfg_.TakeWithPrefix("superUser.")) {
+      CopyText(line->key, "zookeeper-super-user");
+    }
+    if (cfg_.TakeText("sasl.serverconfig", "Server") != "Server") {
+      cfg_.Note("sasl.serverconfig",
+                "has no counterpart: give members a copy of the JAAS file with only that section, "
+                "renamed to Server");
+    }
     CopyText("java.security.auth.login.config", "zookeeper-sasl-users-file");
     CopyText("security.auth_to_local", "zookeeper-kerberos-auth-to-local");
     for (const auto& [key, flag_name] :
          {std::pair("kerberos.removeHostFromPrincipal", "zookeeper-kerberos-remove-host"),
           std::pair("kerberos.removeRealmFromPrincipal", "zookeeper-kerberos-remove-realm")}) {
-      if (cfg_.TakeBoolean(key)) settings_[flag_name] = true;
+      if (cfg_.TakeText(key) == "true") {
+        settings_[flag_name] = true;
+      } else if (cfg_.TakeBoolean(key)) {
+        cfg_.Note(key, "counts as false, as in ZooKeeper, because it is not in lower case");
+      }
     }
     for (const char* key : {"sessionRequireClientSASLAuth", "enforce.auth.enabled"}) {
       if (cfg_.TakeBoolean(key)) settings_["zookeeper-require-auth"] = "true";
+    }
+    if (cfg_.TakeBoolean("sessionRequireClientSASLAuth")) {
+      cfg_.Note("sessionRequireClientSASLAuth",
+                "is weaker in the result: a trusted client certificate or the super digest also "
+                "admits a client; protect nodes with sasl ACLs");
     }
     std::vector<Line*> providers = cfg_.TakeWithPrefix("authProvider.");
     constexpr std::string_view kPackage = "org.apache.zookeeper.server.auth.";

@@ -159,10 +159,38 @@ TEST(ZooCfgTest, ConvertsSecuritySettingsAndRepeatsNoPassword) {
   EXPECT_EQ(config.zookeeper_require_auth, "true");
   for (const char* note :
        {":5: ssl.keyStore.location needs a PEM file", ":8: sslQuorum needs a PEM",
-        ":11: authProvider.1 needs the JAAS", ":12: authProvider.2 has no"}) {
+        ":11: authProvider.1 needs the JAAS", ":12: authProvider.2 has no",
+        ":15: sessionRequireClientSASLAuth is weaker"}) {
     EXPECT_THAT(machine.notes, Contains(HasSubstr(note)));
   }
   EXPECT_THAT(machine.notes, Not(Contains(HasSubstr("hunter2"))));
+}
+
+TEST(ZooCfgTest, TheThirdPartOfAServerLineIsATlsPort) {
+  Machine machine;
+  ASSERT_EQ(machine.Convert("dataDir=/d\nserver.1=a:1:2;;2281"), "");
+  EXPECT_THAT(ToStrings(machine.config.listen_zookeeper_urls), ElementsAre("https://0.0.0.0:2281"));
+  EXPECT_THAT(machine.notes, Contains(HasSubstr(":2: server.1 needs a PEM file")));
+  ASSERT_EQ(machine.Convert("dataDir=/d\nserver.1=a:1:2;2181;[::1]:2281\nsecureClientPort=9"), "");
+  EXPECT_THAT(ToStrings(machine.config.listen_zookeeper_urls),
+              ElementsAre("http://0.0.0.0:2181", "https://[::1]:2281"));
+  EXPECT_THAT(machine.notes, Contains(HasSubstr(":3: secureClientPort is overridden")));
+  EXPECT_THAT(machine.Convert("dataDir=/d\nserver.1=a:1:2;;3\nserver.2=b:1:2;;4"),
+              HasSubstr("pass --myid"));
+}
+
+TEST(ZooCfgTest, ReadsSaslSettingsAsZooKeeperDoes) {
+  Machine machine;
+  ASSERT_EQ(machine.Convert("dataDir=/d\nclientPort=2181\nsuperUser.1=ann\nsuperUser.2=bob\n"
+                            "sasl.serverconfig=Zk\nkerberos.removeHostFromPrincipal=True\n"),
+            "");
+  EXPECT_EQ(machine.config.zookeeper_super_user, "ann");
+  EXPECT_FALSE(machine.config.zookeeper_kerberos_remove_host);
+  EXPECT_THAT(machine.notes,
+              ElementsAre(HasSubstr("--zookeeper-super-user takes only one value"),
+                          HasSubstr("renamed to Server"), HasSubstr("counts as false")));
+  ASSERT_EQ(machine.Convert("dataDir=/d\nclientPort=2181\nsasl.serverconfig=Server"), "");
+  EXPECT_THAT(machine.notes, IsEmpty());
 }
 
 TEST(ZooCfgTest, ErrorsNameTheLineAndTheCause) {
@@ -172,6 +200,7 @@ TEST(ZooCfgTest, ErrorsNameTheLineAndTheCause) {
            {"clientPort=70000", ":2: clientPort: expected a number from 0 to 65535"},
            {"sslQuorum=yes", ":2: sslQuorum: expected true or false"},
            {"server.1=a:2888", ":2: server.1: expected server.ID=HOST:PORT:PORT"},
+           {"server.1=a:1:2;3;4;5", ":2: server.1: expected server.ID"},
            {"clientPort\xc2\xa0=1", "has a no-break space"},
            {"dataLogDir=C:\\users", "line 2, column"},
            {"minSessionTimeout=70000", "expected at most --zookeeper-max-session-timeout"}}) {
