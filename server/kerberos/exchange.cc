@@ -93,6 +93,9 @@ absl::StatusOr<gss_cred_id_t> AcquireCredential(const ServiceKeys& service) {
   if (!service.principal.empty()) {
     gss_buffer_desc text = InputOf(service.principal);
     major = gss_import_name(&minor, &text, GSS_KRB5_NT_PRINCIPAL_NAME, &name);
+  } else if (!service.name.empty()) {
+    gss_buffer_desc text = InputOf(service.name);
+    major = gss_import_name(&minor, &text, GSS_C_NT_HOSTBASED_SERVICE, &name);
   }
   const std::string keytab = "FILE:" + service.keytab;
   const std::string replay_cache = "file2:" + service.replay_cache;
@@ -170,7 +173,6 @@ absl::StatusOr<Step> Exchange::OfferLayers() {
   return Step{.challenge = std::move(offer)};
 }
 
-// The token may also name a user to act as. That name is ignored, because nothing proves it.
 absl::StatusOr<Step> Exchange::CheckChosenLayer(std::string_view token) {
   OM_uint32 minor = 0;
   gss_buffer_desc input = InputOf(token);
@@ -181,7 +183,9 @@ absl::StatusOr<Step> Exchange::CheckChosenLayer(std::string_view token) {
   if (choice.size() < kOfferedLayers.size() || choice.front() != kNoLayer) {
     return absl::UnauthenticatedError("the client asks for a security layer; use qop=auth and TLS");
   }
-  return Step{.principal = principal_};
+  std::string user = choice.substr(kOfferedLayers.size());
+  if (user.ends_with('\0')) user.pop_back();  // a client may send a C string
+  return Step{.principal = principal_, .user = std::move(user)};
 }
 
 }  // namespace conclave::server::kerberos

@@ -17,6 +17,7 @@ struct ServiceKeys {
   std::string keytab;        // a path
   std::string principal;     // empty: any principal of the keytab
   std::string replay_cache;  // the path of a file that is created at the first login
+  std::string name = {};     // unless empty, limits an empty `principal` to NAME/HOST
 };
 
 class Exchange {
@@ -26,8 +27,9 @@ class Exchange {
   Exchange(const Exchange&) = delete;
   Exchange& operator=(const Exchange&) = delete;
 
-  // Answers the client's next token, and leaves Step::user empty. Returns Unauthenticated with the
-  // cause and the remedy, or Unavailable if a file cannot be used.
+  // Answers the client's next token. At the end, Step::user is the name that the client asks to act
+  // as, if any, which the caller must check. Returns Unauthenticated with the cause and the remedy,
+  // or Unavailable if a file cannot be used.
   absl::StatusOr<Step> Continue(const ServiceKeys& service, std::string_view token);
 
  private:

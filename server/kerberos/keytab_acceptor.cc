@@ -46,9 +46,7 @@ class KeytabAcceptor final : public Acceptor, public std::enable_shared_from_thi
     thread_.Post([this, exchange = std::move(exchange), token = std::move(token), caller,
                   finish = std::move(finish)]() mutable {
       absl::StatusOr<Step> step = exchange->Continue(service_, token);
-      if (step.ok() && !step->challenge) {
-        step->user = rules_.Shorten(step->principal, default_realm_);
-      }
+      if (step.ok() && !step->challenge) step = Authorize(*step);
       caller->Post([finish = std::move(finish), step = std::move(step)]() mutable {
         finish(std::move(step));
       });
@@ -61,6 +59,18 @@ class KeytabAcceptor final : public Acceptor, public std::enable_shared_from_thi
   }
 
  private:
+  // A client may act only as itself (RFC 4752, section 3.2), but may leave out its host or realm.
+  absl::StatusOr<Step> Authorize(Step step) const {
+    const std::string asked =
+        std::exchange(step.user, rules_.Shorten(step.principal, default_realm_));
+    if (asked.empty() || asked == step.user || asked == step.principal ||
+        step.principal.starts_with(asked + "@") || step.principal.starts_with(asked + "/")) {
+      return step;
+    }
+    return absl::UnauthenticatedError(
+        "the client asks to act as another user; remove its authorization ID");
+  }
+
   const ServiceKeys service_;
   const NameRules rules_;
   const std::string default_realm_;
@@ -105,6 +115,11 @@ absl::StatusOr<std::shared_ptr<Acceptor>> OpenKeytabAcceptor(ServiceKeys service
       return absl::InvalidArgumentError("the keytab " + service.keytab + " has no key for " +
                                         service.principal + ", only for " + Describe(*keytab));
     }
+  }
+  // Tickets for other services of a shared keytab are not valid here (RFC 4752, section 3.2).
+  // Without a key for the usual name, the site has chosen its own name, which is unknown.
+  for (const auto& [principal, versions] : keytab->versions) {
+    if (principal.starts_with("zookeeper/")) service.name = "zookeeper";
   }
   return std::make_shared<KeytabAcceptor>(std::move(service), std::move(rules),
                                           keytab->default_realm);

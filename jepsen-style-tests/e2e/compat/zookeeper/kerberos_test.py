@@ -122,10 +122,10 @@ class KerberosTest(ListenerTest):
         self.member.kill()
         self.assertEqual(client.retry(client.get, "/mine")[0], b"secret")
 
-    def test_identity_is_the_shortened_principal_whatever_the_client_asks_to_act_as(self):
+    def test_identity_is_the_shortened_principal_of_the_ticket(self):
         self.start_with_keytab(*SHORTEN, "--zookeeper-super-user=boss", "--zookeeper-require-auth=true")
         wire = self.session()
-        self.assertEqual(Initiator().log_in(wire, act_as=b"boss"), 0)
+        self.assertEqual(Initiator().log_in(wire), 0)
         wire.ok(Op.CREATE, create_body("/a", acl=[(31, "sasl", "boss")]))
         self.assertEqual(wire.call(Op.GET_DATA, read_body("/a")).err, Error.NO_AUTH)
         self.assertEqual([(line["user"], line["outcome"]) for line in self.logins(1)], [(f"sasl:rs,kerberos:{CLIENT}@{REALM}", "OK")])
@@ -133,6 +133,26 @@ class KerberosTest(ListenerTest):
         wire = self.session()
         self.assertEqual(Initiator().log_in(wire), 0)
         wire.ok(Op.GET_DATA, read_body("/a"))
+
+    def test_client_may_act_only_as_itself(self) -> None:
+        self.start_with_keytab("--zookeeper-kerberos-remove-host")
+        for name in ("boss", "r", "rs/other", f"{CLIENT}@OTHER.TEST"):
+            self.assert_rejected(Initiator(), "act as another user", act_as=name.encode())
+        for name in (f"{CLIENT}@{REALM}", f"rs@{REALM}", CLIENT, "rs", "rs\0"):
+            self.assertEqual(Initiator().log_in(self.session(), act_as=name.encode()), 0, name)
+
+    def test_ticket_for_another_service_of_the_keytab_is_rejected_unless_it_is_chosen(self) -> None:
+        other = "HTTP/localhost"
+        self.kdc.add(other)
+        self.kdc.new_keys("server", other)
+        self.start_with_keytab()
+        self.assert_rejected(Initiator(other), f"{other}.*this member's principal")
+        self.restart(f"--zookeeper-kerberos-principal={other}")
+        self.assertEqual(Initiator(other).log_in(self.session()), 0)
+        self.kdc.new_keys("only", other).replace(self.keytab)
+        self.renew_tickets()
+        self.restart("--zookeeper-kerberos-principal=*")
+        self.assertEqual(Initiator(other).log_in(self.session()), 0)
 
     def test_ticket_alone_gives_no_identity_and_works_only_once(self):
         self.start_with_keytab("--zookeeper-require-auth=true")
