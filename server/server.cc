@@ -277,7 +277,7 @@ absl::Status Server::StartClients() {
   const auto on_probe = [this](std::string_view type, std::string_view name, bool passed) {
     telemetry_->OnProbe(type, name, passed);
   };
-  for (HttpRoute& route : ProbeRoutes(member_->context(), on_probe)) {
+  for (HttpRoute& route : ProbeRoutes(member_->context(), peers_.get(), on_probe)) {
     shared.routes.push_back(std::move(route));
   }
   shared.routes.push_back(ZooKeeperProbeRoute(

@@ -108,7 +108,7 @@ AutopilotOptions AutopilotOptionsOf(const ServerConfig& config) {
           .join_urls = ToStrings(JoinUrlsOf(config).value_or(std::vector<Url>())),
           .peer_urls = ToStrings(config.initial_advertise_peer_urls),
           .peer_urls_explicit = config.IsGiven("advertise-host"),
-          .enable_auth = !config.certs_dir.empty(),
+          .enable_auth = config.bootstrap_auth || !config.certs_dir.empty(),
           .replace_after = config.replace_after,
           .replicas_max = static_cast<size_t>(config.max_replicas),
           .log = [](std::string_view line) { Log(LogLevel::kInfo, line); },

@@ -42,7 +42,8 @@ struct BackupFlags {
       flags.Text("--snapshot-every", snapshot_every, "time between full snapshots")
           ->type_name("DURATION");
       flags.Text("--keep", keep, "how far back restores must reach")->type_name("DURATION");
-      flags.Text("--listen-metrics", listen_metrics, "serve /metrics and /livez on HOST:PORT");
+      flags.Text("--listen-metrics", listen_metrics,
+                 "serve /metrics, /livez and /readyz on HOST:PORT");
     } else {
       flags.Text("--timeline", timeline, "a timeline's name or number, or latest");
       if (command != "list") retry_for = std::chrono::minutes(10);

@@ -11,6 +11,7 @@ conclave_library(conclave_api
     auth/auth_service.cc configuration/configuration_messages.cc maintenance/downgrade.cc locks/election_service.cc
     maintenance/features_service.cc maintenance/health_service.cc maintenance/http_query.cc maintenance/http_routes.cc
     locks/key_changes.cc locks/lock_service.cc member.cc maintenance/member_statuses.cc maintenance/probes.cc locks/queues.cc
+    maintenance/voter_links.cc
     maintenance/snapshot_stream.cc maintenance/diagnosis_service.cc configuration/configuration_backend.cc
     configuration/flag_cache.cc configuration/flag_service.cc configuration/stale_read.cc maintenance/roster_service.cc
     maintenance/backup_service.cc

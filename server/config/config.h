@@ -77,6 +77,7 @@ struct ServerConfig {
   bool bootstrap_dry_run = false;
   std::string revision_clock = "auto";  // kvstore/revision_clock.h
   bool join_insecure = false;
+  bool bootstrap_auth = false;
   std::string zone;
   Duration replace_after = Seconds(600);  // 0: never
   bool replica = false;

@@ -79,6 +79,12 @@ constexpr Flag kJoinFlags[] = {
              "if fencing tokens allow).",
      .differs = kNotInEtcd,
      .choices = "auto|slow|microseconds"},
+    {.name = "bootstrap-auth",
+     .group = FlagGroup::kClustering,
+     .target = &ServerConfig::bootstrap_auth,
+     .help = "Enable authentication in a new cluster, as --certs-dir does. Needs "
+             "--client-cert-auth.",
+     .differs = kNotInEtcd},
     {.name = "join-insecure",
      .group = FlagGroup::kClustering,
      .target = &ServerConfig::join_insecure,
@@ -264,6 +270,11 @@ absl::Status CheckCompleted(const ServerConfig& config) {
                    "expected mutual TLS between the members, because a node that joins gets a copy "
                    "of all data; set --certs-dir (see conclavectl cert init), or --join-insecure "
                    "on a trusted network");
+  }
+  if (config.bootstrap_auth && !config.client_cert_auth && config.certs_dir.empty()) {
+    return BadFlag("bootstrap-auth",
+                   "expected --client-cert-auth, because root can authenticate only with a "
+                   "certificate at first");
   }
   size_t bytes = config.name.size() + config.initial_cluster_token.size();
   for (const Url& url : config.initial_advertise_peer_urls) bytes += url.ToString().size() + 3;

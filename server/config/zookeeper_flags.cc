@@ -84,7 +84,8 @@ constexpr Flag kZooKeeperFlags[] = {
      .group = FlagGroup::kZooKeeper,
      .target = &ServerConfig::zookeeper_kerberos_principal,
      .help = "Service principal, such as zookeeper/HOST@REALM. Overrides the JAAS file. Without "
-             "either, or with *, clients may use any principal of the keytab.",
+             "either, or with *, clients may use any zookeeper/HOST of the keytab, or any "
+             "principal if it has none.",
      .differs = kNotInEtcd},
     {.name = "zookeeper-kerberos-auth-to-local",
      .group = FlagGroup::kZooKeeper,

@@ -14,7 +14,7 @@
 namespace conclave::server::diagnosis {
 namespace {
 
-// docs/operations/troubleshooting.md lists these limits.
+// docs/reference/diagnostics.md lists these limits.
 constexpr int64_t kSlowSyncMs = 100;
 constexpr int64_t kDefaultQuotaBytes = int64_t{2} << 30;
 constexpr int64_t kClockOffsetMsMax = 1000;

@@ -12,7 +12,7 @@
 namespace conclave::server::diagnosis {
 namespace {
 
-// docs/operations/troubleshooting.md lists these limits.
+// docs/reference/diagnostics.md lists these limits.
 constexpr int64_t kControllerStartSeconds = 10;
 constexpr int64_t kOverdueSeconds = 60;
 constexpr int64_t kRolloutFindingsMax = 20;

@@ -1,4 +1,4 @@
-// Whether the queries of docs/operations/monitoring ask for series that a member has:
+// Whether the queries of the alerts and the dashboard ask for series that a member has:
 // Prometheus takes a query for a name that nobody has, and an alert on it stays quiet for ever.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -31,7 +31,7 @@ std::set<std::string> AllSeries() {
 
 // Names in the file that look like one of a member's series, whatever surrounds them.
 std::set<std::string> SeriesNamedIn(const std::string& file) {
-  std::ifstream stream(std::string(CONCLAVE_SOURCE_DIR "/docs/operations/monitoring/") + file);
+  std::ifstream stream(std::string(CONCLAVE_SOURCE_DIR "/") + file);
   const std::string text(std::istreambuf_iterator<char>(stream), {});
   const std::regex series(R"(\b(conclave|etcd|grpc_server|process|os_fd)_[a-z0-9_]+\b)");
   return {std::sregex_token_iterator(text.begin(), text.end(), series),
@@ -40,7 +40,8 @@ std::set<std::string> SeriesNamedIn(const std::string& file) {
 
 TEST(MonitoringTest, QueriesNameSeriesThatAMemberHas) {
   const std::set<std::string> known = AllSeries();
-  for (const char* file : {"conclave.rules.yml", "conclave-dashboard.json"}) {
+  for (const char* file : {"packaging/helm/rules/conclave.rules.yml",
+                           "docs/operations/monitoring/conclave-dashboard.json"}) {
     std::set<std::string> named = SeriesNamedIn(file);
     EXPECT_GT(named.size(), 10u) << file;
     std::erase_if(named, [&known](const std::string& name) { return known.contains(name); });

@@ -11,6 +11,7 @@
 #include "fmt/format.h"
 #include "kvstore/errors.h"
 #include "server/api/maintenance/http_query.h"
+#include "server/api/maintenance/voter_links.h"
 #include "server/membership/leader/autopilot.h"
 
 namespace conclave::server {
@@ -79,6 +80,21 @@ void CheckDiskSpace(const ApiContext& context, const CheckDone& done) {
            : absl::OkStatus());
 }
 
+// Delays only the first readiness. A link that fails later is no reason to send clients away.
+Check PeersCheck(PeerCalls* peers) {
+  const auto has_passed = std::make_shared<bool>(false);
+  return {"readyz", "peers", [peers, has_passed](const ApiContext& context, const CheckDone& done) {
+            Node& node = *context.node;
+            if (*has_passed || node.members().IsReplica()) return done(absl::OkStatus());
+            const bool knows_voters = node.may_serve() && !node.members().IsForming();
+            CheckVoterLinks(node, *peers,
+                            [has_passed, knows_voters, done](const absl::Status& status) {
+                              *has_passed |= knows_voters && status.ok();
+                              done(status);
+                            });
+          }};
+}
+
 // Runs checks one after the other and answers when all are done.
 class Probe : public std::enable_shared_from_this<Probe> {
  public:
@@ -143,7 +159,8 @@ HttpRoute RouteOf(const ApiContext& context, const ProbeObserver& observer, std:
 
 }  // namespace
 
-std::vector<HttpRoute> ProbeRoutes(const ApiContext& context, ProbeObserver observer) {
+std::vector<HttpRoute> ProbeRoutes(const ApiContext& context, PeerCalls* peers,
+                                   ProbeObserver observer) {
   std::vector<Check> checks[] = {
       {{"livez", "serializable_read", CheckAnswers}},
       {{"readyz", "data_corruption", CheckDataCorruption},
@@ -154,6 +171,7 @@ std::vector<HttpRoute> ProbeRoutes(const ApiContext& context, ProbeObserver obse
   if (context.autopilot->enabled()) {
     checks[1].push_back({"readyz", "membership", CheckMembership});
     checks[1].push_back({"readyz", "disk_space", CheckDiskSpace});
+    checks[1].push_back(PeersCheck(peers));
   }
   std::vector<HttpRoute> routes;
   for (const std::vector<Check>& of_probe : checks) {

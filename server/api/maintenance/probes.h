@@ -7,6 +7,7 @@
 #include <string_view>
 #include <vector>
 
+#include "raft/transport/peer_calls.h"
 #include "server/api/common/service.h"
 #include "server/http2/http_route.h"
 
@@ -16,8 +17,9 @@ namespace conclave::server {
 using ProbeObserver =
     std::function<void(std::string_view type, std::string_view name, bool passed)>;
 
-// The routes, for ServerContext. What `context` points to must outlive them.
-std::vector<HttpRoute> ProbeRoutes(const ApiContext& context, ProbeObserver observer);
+// The routes, for ServerContext. `peers` and what `context` points to must outlive them.
+std::vector<HttpRoute> ProbeRoutes(const ApiContext& context, PeerCalls* peers,
+                                   ProbeObserver observer);
 
 // Returns the route /readyz/zookeeper, which reports `check_serving`. It is no part of /readyz,
 // because a member that serves no ZooKeeper client can still serve etcd's.

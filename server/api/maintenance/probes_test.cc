@@ -8,6 +8,7 @@
 #include <string>
 
 #include "fmt/format.h"
+#include "server/api/maintenance/voter_links.h"
 #include "server/api/test_api.h"
 
 namespace conclave::server {
@@ -25,7 +26,8 @@ class ProbesTest : public ::testing::Test {
                                           bool passed) {
       observed_ += fmt::format("{}/{} {}\n", type, name, passed);
     };
-    for (const HttpRoute& route : ProbeRoutes(api_.member(member).context(), observer)) {
+    for (const HttpRoute& route :
+         ProbeRoutes(api_.member(member).context(), &api_.member(member).peers(), observer)) {
       if (route.path != path) continue;
       EXPECT_EQ(route.method, "GET");
       route.handler(
@@ -61,6 +63,25 @@ TEST_F(ProbesTest, EachCheckIsNamedOnRequestAndCanBeLeftOut) {
             "[+]non_learner ok\nok\n");
   EXPECT_EQ(Get("/readyz", "exclude=linearizable_read&exclude=non_learner&exclude=x&verbose").body,
             "[+]data_corruption ok\n[+]serializable_read ok\nok\n");
+}
+
+TEST_F(ProbesTest, VoterLinksNeedEveryLiveVoterAndAQuorum) {
+  const size_t own = api_.follower();
+  const size_t other = 3 - own - api_.leader();
+  const auto passes = [&] {
+    std::optional<absl::Status> result;
+    CheckVoterLinks(*api_.member(own).context().node, api_.member(own).peers(),
+                    [&](const absl::Status& status) { result = status; });
+    api_.Run(Seconds(2));
+    return result.value().ok();
+  };
+  EXPECT_TRUE(passes());
+  api_.cluster().Cut(own, other);
+  EXPECT_FALSE(passes());
+  api_.cluster().Isolate(other);
+  EXPECT_TRUE(passes());
+  api_.cluster().Isolate(own);
+  EXPECT_FALSE(passes());
 }
 
 TEST_F(ProbesTest, WithoutALeaderAMemberLivesAndIsNotReady) {

@@ -33,13 +33,21 @@ bool AnswerRequest(MetricsConnection& connection, const Agent& agent) {
   request.append(buffer.data(), static_cast<size_t>(size));
   if (request.find("\r\n\r\n") == std::string::npos) return request.size() > kRequestBytesMax;
   const std::string_view line = std::string_view(request).substr(0, request.find_first_of(" ?", 4));
-  const bool is_known = line == "GET /metrics" || line == "GET /livez";
-  std::string body = is_known ? "ok\n" : "expected GET /metrics or GET /livez\n";
-  if (line == "GET /metrics") body = MetricsPage(agent);
+  std::string_view status = "200 OK";
+  std::string body = "ok\n";
+  if (line == "GET /metrics") {
+    body = MetricsPage(agent);
+  } else if (line == "GET /readyz" && agent.status().segments == 0) {
+    status = "503 Service Unavailable";
+    body = "the agent has not uploaded to its archive yet; its log has the cause\n";
+  } else if (line != "GET /readyz" && line != "GET /livez") {
+    status = "404 Not Found";
+    body = "expected GET /metrics, /livez or /readyz\n";
+  }
   const std::string response = fmt::format(
       "HTTP/1.1 {}\r\nContent-Type: text/plain; version=0.0.4\r\nContent-Length: {}\r\n"
       "Connection: close\r\n\r\n{}",
-      is_known ? "200 OK" : "404 Not Found", body.size(), body);
+      status, body.size(), body);
   send(connection.socket, response.data(), response.size(), MSG_NOSIGNAL);  // fits the buffer
   return true;
 }

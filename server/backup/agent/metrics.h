@@ -1,5 +1,5 @@
 // The agent's metrics in the text format of Prometheus, and the HTTP listener that serves them
-// together with /livez (docs/reference/backup.md).
+// together with /livez and /readyz (docs/reference/backup.md).
 #pragma once
 
 #include <atomic>

@@ -152,6 +152,10 @@ UrlsByMember MemberLocator::Urls() const {
   for (auto& [id, urls] : all) {
     const PeerUrls moved = MovedTo(id, urls);
     urls.insert(urls.begin(), moved.begin(), moved.end());
+    // Members that have all restarted with certificates need a quorum to update their listed URLs.
+    if (own_urls_.front().starts_with("https:") && !urls.empty() && urls[0].starts_with("http:")) {
+      urls.push_back("https" + urls[0].substr(urls[0].find(':')));
+    }
   }
   all[identity_.member_id] = own_urls_;
   return all;
