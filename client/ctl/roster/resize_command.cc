@@ -35,6 +35,7 @@ struct ClusterSurvey {
   wire::RosterResponse roster;
   std::vector<ListedVoter> voters = {};   // with the members that are about to get their vote
   std::set<std::string> voter_urls = {};  // one for each present or waiting voter
+  std::set<std::uint64_t> healthy = {};   // the voters that count towards a quorum now
 };
 
 template <typename Response>
@@ -64,6 +65,12 @@ absl::StatusOr<ClusterSurvey> SurveyThrough(const Client& client) {
       if (each.member().id() != member.id()) continue;
       voter.up = each.has_status();
       voter.leads = each.status().leader() == member.id();
+      // Alarms concern the whole cluster, and a restart with a larger quota may be their remedy.
+      const auto is_alarm = [](const std::string& error) { return error.starts_with("memberID:"); };
+      if (voter.up && std::ranges::all_of(each.status().errors(), is_alarm) &&
+          std::ranges::count(roster->voters(), voter.id) != 0) {
+        survey.healthy.insert(voter.id);
+      }
     }
     survey.voters.push_back(std::move(voter));
   }
@@ -100,6 +107,13 @@ class Resizer {
         timeout_(timeout),
         client_(tool.client().WithTimeout(kResizeCallTimeout)) {}
 
+  // Blocks until all voters that will remain are healthy. Throws Failure after --timeout.
+  void AwaitHealthyVoters() {
+    for (std::string cause; !(cause = FindUnhealthyVoters()).empty();) {
+      Pause("all voters to be healthy: " + cause, "nothing has changed");
+    }
+  }
+
   void Run(bool wait) {
     CommitSize();
     RemoveSurplus();
@@ -112,6 +126,20 @@ class Resizer {
   }
 
  private:
+  // Returns an empty string if there are none.
+  std::string FindUnhealthyVoters() {
+    absl::StatusOr<ClusterSurvey> survey = SurveyThrough(tool_.client());
+    if (!survey.ok()) return Tool::TextOf(survey.status());
+    survey_ = *std::move(survey);
+    const std::vector<ListedVoter> leaving = Plan();
+    std::vector<std::string> names;
+    for (const ListedVoter& voter : survey_.voters) {
+      const bool remains = std::ranges::count(leaving, voter.id, &ListedVoter::id) == 0;
+      if (remains && !survey_.healthy.contains(voter.id)) names.push_back(VoterLabel(voter));
+    }
+    return names.empty() ? "" : fmt::format("{} cannot vote now", fmt::join(names, ", "));
+  }
+
   void CommitSize() {
     absl::StatusOr<ClusterSurvey> first = SurveyThrough(tool_.client());
     if (!first.ok()) tool_.Fail(first.status(), kError, "cannot resize the cluster: {}");
@@ -252,11 +280,12 @@ class Resizer {
   }
 
   // Reports each new subject once. Throws Failure after --timeout.
-  void Pause(const std::string& subject) {
+  void Pause(const std::string& subject, std::string outcome = "") {
     if (std::chrono::steady_clock::now() - began_ >= timeout_) {
-      throw Failure(kError, fmt::format("timed out after {} waiting for {}; the size stays {}, so "
-                                        "repeat the command to continue",
-                                        DurationText(timeout_), subject, size_));
+      if (outcome.empty())
+        outcome = fmt::format("the size stays {}, so repeat the command to continue", size_);
+      throw Failure(kError, fmt::format("timed out after {} waiting for {}; {}",
+                                        DurationText(timeout_), subject, outcome));
     }
     if (reported_.insert(subject).second) PrintNotice("Waiting for " + subject);
     std::this_thread::sleep_for(kResizePause);
@@ -276,8 +305,10 @@ class ResizeCommand : public Command {
  public:
   void AddFlags(Flags& flags) override {
     flags.Texts("--remove", remove_, "remove only these voters: names or IDs, separated by commas");
+    flags.Switch("--require-healthy", require_healthy_,
+                 "first wait until all remaining voters are healthy");
     flags.Switch("--wait", wait_, "wait until the new nodes vote");
-    flags.Duration("--timeout", timeout_, "time limit for the removals and for --wait");
+    flags.Duration("--timeout", timeout_, "time limit for the removals and all waits");
   }
 
   int Run(Tool& tool, const Words& words) override {
@@ -296,12 +327,15 @@ class ResizeCommand : public Command {
       const std::vector<std::string> names = absl::StrSplit(list, ',', absl::SkipEmpty());
       removable->insert(names.begin(), names.end());
     }
-    Resizer(tool, size, std::move(removable), timeout_).Run(wait_);
+    Resizer resizer(tool, size, std::move(removable), timeout_);
+    if (require_healthy_) resizer.AwaitHealthyVoters();
+    resizer.Run(wait_);
     return kDone;
   }
 
  private:
   std::vector<std::string> remove_;
+  bool require_healthy_ = false;
   bool wait_ = false;
   std::chrono::nanoseconds timeout_ = std::chrono::minutes(5);
 };

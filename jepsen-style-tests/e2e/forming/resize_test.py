@@ -69,7 +69,10 @@ class ResizeTest(unittest.TestCase):
             nodes.ctl("put", "k", "v")
             kept[1].wait(lambda: [node["name"] for node in cluster_status(nodes)["nodes"] if not node["up"]] == [kept[0].name],
                          f"only {kept[0].name} to be down")
-            nodes.ctl("cluster", "resize", "1")
+            said = nodes.ctl("cluster", "resize", "5", "--require-healthy", "--timeout=1s", status=1)
+            self.assertIn(f"{kept[0].name} cannot vote now", said)
+            self.assertEqual(cluster_status(nodes)["size"], 3)
+            nodes.ctl("cluster", "resize", "1", "--require-healthy")
             nodes.wait_voters([kept[1]])
             self.assertEqual(nodes.ctl("get", "k", via=[kept[1]]), "k\nv\n")
 
