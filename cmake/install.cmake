@@ -1,4 +1,4 @@
-# What `cmake --install` puts where, in four components: server, tools, library (the shared one) and development. docs/operations/production.md
+# What `cmake --install` puts where, in four components: server, tools, library (the shared one) and development. docs/reference/packages.md
 # tells how they are used, cmake/packages.cmake makes Debian packages of them.
 
 # Where Debian's linker, pkg-config and CMake look, under /usr and /usr/local alike.
@@ -36,6 +36,7 @@ endfunction()
 conclave_install_service(conclave server)
 conclave_install_service(conclave-backup tools)
 install(DIRECTORY "${PROJECT_SOURCE_DIR}/docs/operations/monitoring" DESTINATION "${CMAKE_INSTALL_DATADIR}/conclave" COMPONENT server)
+install(DIRECTORY "${packaging}/helm/rules/" DESTINATION "${CMAKE_INSTALL_DATADIR}/conclave/monitoring" COMPONENT server)
 
 # No Debian package has this component. Each has the notices in its own copyright file.
 install(FILES "${packaging}/THIRD-PARTY-NOTICES" TYPE DOC COMPONENT notices)

@@ -1,9 +1,11 @@
-# docs/operations/kubernetes.md explains these values, and values.schema.json checks them.
+# docs/reference/kubernetes.md explains these values, and values.schema.json checks them.
 
 # The number of voting members, from 1 to 9. Change it with `helm upgrade`, which resizes the cluster first.
 size: 3
-# false omits the Job that resizes the cluster before each upgrade. You must then run `conclavectl cluster resize` yourself.
+# false omits the Job that checks and resizes the cluster before each upgrade. You must then run `conclavectl cluster resize` yourself.
 resizeJob: true
+# true adapts that Job to `helm template`, as Argo CD uses it: it gets a new name each time, and passes before the first installation.
+gitOps: false
 # Overrides podAnnotations and podLabels for that Job. Disable a service mesh's sidecar here if it keeps the Job from completing.
 resizePod:
   annotations: {}
@@ -30,6 +32,11 @@ tls:
   checkSecrets: true
   # More host names and IPv4 addresses for the members' certificates, such as that of a load balancer. No ports or wildcards.
   extraHosts: []
+  certManager:
+    # Both Secrets have cert-manager's keys instead: tls.crt, tls.key and ca.crt. The common names are NAME-member and root.
+    enabled: false
+    # Creates the two Certificates with this issuer, such as {name: conclave-ca}. Anyone who can use it can become root.
+    issuerRef: {}
 
 bootstrap:
   # Whether a pod may create a cluster when all volumes are empty. Set this to false after the installation
@@ -75,11 +82,26 @@ service:
 
 # preferred: members share a node only if there are too few nodes. required: they never do.
 antiAffinity: preferred
+# preferred or required: spreads the members evenly over zones, and likewise the read replicas.
+zoneSpread: ""
 nodeSelector: {}
 tolerations: []
 priorityClassName: ""
 podAnnotations: {}
 podLabels: {}
+
+# These objects need the Prometheus Operator.
+monitoring:
+  podMonitor: false
+  # A PrometheusRule. It covers all clusters that a Prometheus scrapes, so enable it in one release.
+  alerts: false
+  labels: {}  # by which your Prometheus selects both objects
+
+# Admits only this release's servers to the peer port. The lists have the form of `from` in a NetworkPolicy.
+networkPolicy:
+  enabled: false
+  clients: []  # default: the pods of this namespace
+  scrapers: []  # default: the pods of all namespaces
 
 # true omits the three IDs below, because OpenShift assigns its own.
 openshift: false

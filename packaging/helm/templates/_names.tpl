@@ -14,6 +14,12 @@
 {{ .Values.tls.enabled | ternary "https" "http" }}://{{ include "conclave.name" . }}.{{ include "conclave.domain" . }}:2379
 {{- end }}
 
+{{/* The DNS names of a Service, separated by commas. Takes (list $ SERVICE). */}}
+{{- define "conclave.hosts" -}}
+{{- $short := printf "%s.%s" (last .) (first .).Release.Namespace -}}
+{{ last . }},{{ $short }},{{ $short }}.svc,{{ last . }}.{{ include "conclave.domain" (first .) }}
+{{- end }}
+
 {{- define "conclave.memberSecret" -}}
 {{ .Values.tls.memberSecret | default (printf "%s-member" (include "conclave.name" .)) }}
 {{- end }}
@@ -33,6 +39,13 @@
 app.kubernetes.io/name: conclave
 app.kubernetes.io/instance: {{ (first .).Release.Name | quote }}
 app.kubernetes.io/component: {{ last . }}
+{{- end }}
+
+{{/* A label selector for the pods of several components. Takes (list $ COMPONENT...). */}}
+{{- define "conclave.anyOf" -}}
+{{- $key := "app.kubernetes.io/component" -}}
+{{- $labels := omit (include "conclave.selector" . | fromYaml) $key -}}
+{{ dict "matchLabels" $labels "matchExpressions" (list (dict "key" $key "operator" "In" "values" (rest .))) | toJson }}
 {{- end }}
 
 {{/* The labels of every object. Takes (list $ COMPONENT). */}}

@@ -54,3 +54,28 @@ securityContext:
 - --certs-dir=/etc/conclave/certs
 {{- end }}
 {{- end }}
+
+{{/* Not empty if image.tag names a release that lacks --require-healthy and the agent's /readyz. */}}
+{{- define "conclave.hasOldImage" -}}
+{{- if regexMatch "^0\\.[1-4]\\.[0-9]" (default "" .Values.image.tag) }}true{{ end }}
+{{- end }}
+
+{{/* The flags that secure a server. The first one identifies the kind of security. */}}
+{{- define "conclave.tlsArgs" -}}
+{{- $certManager := default dict .Values.tls.certManager }}
+{{- if not .Values.tls.enabled -}}
+- --join-insecure
+{{- else if $certManager.enabled -}}
+- --bootstrap-auth
+{{- range list "" "peer-" }}
+- --{{ . }}cert-file=/etc/conclave/certs/tls.crt
+- --{{ . }}key-file=/etc/conclave/certs/tls.key
+- --{{ . }}trusted-ca-file=/etc/conclave/certs/ca.crt
+- --{{ . }}client-cert-auth
+{{- end }}
+{{- /* Clients have certificates of the same CA, and must not join as members. */}}
+- --peer-cert-allowed-cn={{ include "conclave.name" . }}-member
+{{- else -}}
+- --certs-dir=/etc/conclave/certs
+{{- end }}
+{{- end }}

@@ -81,6 +81,13 @@ spec:
               podAffinityTerm: {topologyKey: kubernetes.io/hostname, labelSelector: {{ $peers }}}
             - weight: 50
               podAffinityTerm: {topologyKey: topology.kubernetes.io/zone, labelSelector: {{ $peers }}}
+      {{- with $.Values.zoneSpread }}
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: topology.kubernetes.io/zone
+          whenUnsatisfiable: {{ eq . "required" | ternary "DoNotSchedule" "ScheduleAnyway" }}
+          labelSelector: {{ $peers }}
+      {{- end }}
       containers:
         - name: conclave
           {{- include "conclave.container" $ | nindent 10 }}
@@ -120,14 +127,10 @@ spec:
             - --bootstrap-revision={{ int64 . }}
             {{- end }}
             {{- end }}
-            {{- if $.Values.tls.enabled }}
-            - --certs-dir=/etc/conclave/certs
-            {{- else }}
-            - --join-insecure
-            {{- end }}
-            # The server also puts these names into its certificate.
-            {{- $hosts := list $name (printf "%s.%s" $name $namespace) (printf "%s.%s.svc" $name $namespace) (printf "%s.%s" $name $domain) }}
-            - {{ concat $hosts (default list $.Values.tls.extraHosts) | join "," | printf "--console-hosts=%s" | quote }}
+            {{- include "conclave.tlsArgs" $ | nindent 12 }}
+            # With --certs-dir, the server also puts these names into its certificate.
+            {{- $hosts := prepend (default list $.Values.tls.extraHosts) (include "conclave.hosts" (list $ $name)) }}
+            - {{ join "," $hosts | printf "--console-hosts=%s" | quote }}
             {{- range $.Values.extraArgs }}
             - {{ quote . }}
             {{- end }}

@@ -40,8 +40,9 @@ spec:
           ports:
             - {name: metrics, containerPort: 2382}
           livenessProbe: {httpGet: {path: /livez, port: metrics}, periodSeconds: 10, timeoutSeconds: 15, failureThreshold: 8}
-          # An agent that exits at once must fail `helm install --wait`.
-          readinessProbe: {httpGet: {path: /livez, port: metrics}, periodSeconds: 2, timeoutSeconds: 5, failureThreshold: 3}
+          # An agent that cannot reach its archive must fail `helm upgrade --wait`.
+          {{- $path := empty (include "conclave.hasOldImage" .) | ternary "/readyz" "/livez" }}
+          readinessProbe: {httpGet: {path: {{ $path }}, port: metrics}, periodSeconds: 2, timeoutSeconds: 5, failureThreshold: 3}
           resources: {{ toJson .Values.backup.resources }}
           volumeMounts:
             - {name: data, mountPath: /var/lib/conclave}

@@ -83,7 +83,24 @@
 {{- fail "bootstrap.from has no effect unless bootstrap.allowed is true" }}
 {{- end }}
 
-{{- if and .Values.tls.enabled .Values.tls.checkSecrets }}
+{{- $certManager := default dict .Values.tls.certManager }}
+{{- if and (or $certManager.enabled $certManager.issuerRef) (not (and .Values.tls.enabled $certManager.enabled)) }}
+{{- fail "tls.certManager has no effect unless both tls.enabled and tls.certManager.enabled are true" }}
+{{- end }}
+
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
+{{- if not (has (include "conclave.tlsArgs" $ | fromYamlArray | first) (first .spec.template.spec.containers).args) }}
+{{- if not $.Values.tls.enabled }}
+{{- fail "cannot disable TLS in a running cluster; restore a backup into a new release instead" }}
+{{- end }}
+{{- fail (printf "a rolling update cannot enable TLS or change the kind of certificates. Create the Secrets, stop all members with the command below, and repeat this one with --no-hooks. The volumes keep the data.\n\n  kubectl -n %s delete statefulset -l app.kubernetes.io/name=conclave,app.kubernetes.io/instance=%s --cascade=foreground\n\nAuthentication stays as it is. To enable it afterwards, run `conclavectl user add root` and `conclavectl auth enable`." $.Release.Namespace $.Release.Name) }}
+{{- end }}
+{{- end }}
+
+{{- if and .Values.tls.enabled .Values.tls.checkSecrets (not $certManager.enabled) }}
+{{- if hasKey (default dict (lookup "v1" "Secret" .Release.Namespace (include "conclave.memberSecret" .)).data) "tls.crt" }}
+{{- fail "the members' Secret has cert-manager's layout; set tls.certManager.enabled=true" }}
+{{- end }}
 {{- $namespace := .Release.Namespace }}
 {{- $commands := list }}
 {{- range list (list (include "conclave.memberSecret" .) "certs/member") (list (include "conclave.rootSecret" .) "certs/clients/root") }}

@@ -1,32 +1,55 @@
 {{- if .Values.resizeJob }}
 {{- $name := include "conclave.name" . -}}
 {{- $size := int .Values.size }}
-# Commits the size, and removes surplus members while their pods still run. It does nothing if the size is unchanged.
+{{- $gitOps := not (empty .Values.gitOps) }}
+{{- range $hook := $gitOps | ternary (list "pre-upgrade") (list "pre-upgrade" "pre-rollback") }}
+{{- $isRollback := eq $hook "pre-rollback" }}
+---
+# Commits the size, and removes surplus members while their pods still run. An upgrade also needs all remaining voters to be healthy.
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: {{ $name }}-resize
-  namespace: {{ quote .Release.Namespace }}
+  {{- /* `kubectl apply` can neither change nor repeat a Job, so each rendering needs a new name. */}}
+  name: {{ $name }}-{{ $isRollback | ternary "rollback" "resize" }}{{ if $gitOps }}-{{ randAlpha 5 | lower }}{{ end }}
+  namespace: {{ quote $.Release.Namespace }}
   labels: {{- include "conclave.labels" (list $ "resize") | nindent 4 }}
   annotations:
-    helm.sh/hook: pre-upgrade,pre-rollback
+    helm.sh/hook: {{ $hook }}
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 spec:
   backoffLimit: 2
   activeDeadlineSeconds: 240
+  {{- if $gitOps }}
+  ttlSecondsAfterFinished: 3600
+  {{- end }}
   template:
     metadata: {{- include "conclave.podMetadata" (list $ "resize") | nindent 6 }}
     spec:
-      {{- include "conclave.pod" . | nindent 6 }}
+      {{- include "conclave.pod" $ | nindent 6 }}
       restartPolicy: Never
       containers:
         - name: resize
-          {{- include "conclave.container" . | nindent 10 }}
-          command: [conclavectl, cluster, resize, {{ quote $size }}]
+          {{- include "conclave.container" $ | nindent 10 }}
+          {{- if $isRollback }}
+          # A rollback that keeps the number of pods needs no quorum, because it may be the repair.
+          command: [sh, -c, 'conclavectl cluster resize "$@" || [ "$DEPLOYED_SIZE" = "$1" ]', sh]
+          {{- else if $gitOps }}
+          # Without Helm's record of the release, the Job also runs before the first installation.
+          command: [sh, -c, '[ -z "$DEPLOYED_SIZE" ] || exec conclavectl cluster resize "$@"', sh]
+          {{- else }}
+          command: [conclavectl, cluster, resize]
+          {{- end }}
+          env:
+            - name: DEPLOYED_SIZE
+              valueFrom: {configMapKeyRef: {name: {{ $name }}, key: size, optional: true}}
           args:
+            - {{ quote $size }}
+            {{- if not (or $isRollback (include "conclave.hasOldImage" $)) }}
+            - --require-healthy
+            {{- end }}
             # All three attempts must end before activeDeadlineSeconds, which deletes a running pod with its log.
             - --timeout=50s
-            {{- include "conclave.clientArgs" . | nindent 12 }}
+            {{- include "conclave.clientArgs" $ | nindent 12 }}
             {{- /* A rollback runs the Job of an old revision, which cannot know the current size. So it names every higher pod. */}}
             {{- $surplus := list }}
             {{- range untilStep $size 9 1 }}
@@ -38,11 +61,12 @@ spec:
           resources:
             requests: {cpu: 50m, memory: 64Mi}
             limits: {cpu: 500m, memory: 256Mi}
-      {{- if .Values.tls.enabled }}
+      {{- if $.Values.tls.enabled }}
           volumeMounts:
             - {name: certs, mountPath: /etc/conclave/certs, readOnly: true}
       volumes:
         - name: certs
-          secret: {secretName: {{ include "conclave.rootSecret" . | quote }}, defaultMode: 288}  # 0440
+          secret: {secretName: {{ include "conclave.rootSecret" $ | quote }}, optional: {{ $gitOps }}, defaultMode: 288}  # 0440
       {{- end }}
+{{- end }}
 {{- end }}

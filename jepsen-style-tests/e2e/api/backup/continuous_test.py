@@ -228,7 +228,7 @@ class ContinuousBackupTest(unittest.TestCase):
             agent.stop()
         self.assertEqual(timelines(self.archive)[0]["revisions"], [{"first": 2, "last": 2}])
         self.assertIn("OK", backup("verify", self.archive))
-        rules = yaml.safe_load((REPOSITORY / "docs/operations/monitoring/conclave-backup.rules.yml").read_text())["groups"][0]["rules"]
+        rules = yaml.safe_load((REPOSITORY / "packaging/helm/rules/conclave-backup.rules.yml").read_text())["groups"][0]["rules"]
         for rule in rules:
             names = set(re.findall(r"conclave_backup_(\w+)", rule["expr"]))
             self.assertTrue(names and names <= metrics.keys(), rule)

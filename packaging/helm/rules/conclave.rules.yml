@@ -1,4 +1,4 @@
-# Prometheus alerts for Conclave. See docs/operations/troubleshooting.md. The labels job, namespace and cluster tell clusters apart.
+# Prometheus alerts for Conclave. See docs/operations/monitoring.md. The labels job, namespace and cluster tell clusters apart.
 # Rules on series that etcd also exports match conclave_version, so that they do not fire for etcd.
 groups:
   - name: conclave-availability
@@ -279,7 +279,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "A rollout on {{ or $labels.cluster $labels.job }} does not advance"
-          description: "It blocks other changes of its configuration. conclavectl doctor names it. Resume it or roll it back (docs/guides/configuration.md)."
+          description: "It blocks other changes of its configuration. conclavectl doctor names it. Resume it or roll it back (docs/guides/rollouts.md)."
       - alert: ConclaveConfigInstancesFailing
         expr: >-
           sum by (job, namespace, cluster) (conclave_config_failed_instances and on (job, instance) etcd_server_is_leader == 1) > 0
