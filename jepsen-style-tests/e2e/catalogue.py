@@ -268,7 +268,7 @@ add_variant("differential_random_fresh", "e2e full", "differential_random", argu
 for way, tools in {"prefix": "pkg-config", "subproject": "git", "debian": "pkg-config cpack dpkg"}.items():
     add(f"packaging_{way}", "e2e slow full load packaging", "packaging/run", CTL, f"cmake ninja {tools}", arguments=way)
 add("packaging_tarball", "e2e slow full packaging", "e2e.compat.tarball.bare_debian", f"{CTL} conclave-snapshot conclave-backup",
-    "cmake git patchelf mmdebstrap /usr/sbin/dnsmasq ip openssl")
+    "cmake git patchelf micromamba mmdebstrap /usr/sbin/dnsmasq ip openssl")
 add_variant("cluster_pytest_pip", "e2e full", "cluster_pytest", arguments="--pip")
 add("packaging_wheel", "e2e slow full packaging", "e2e.compat.tarball.platform_wheel", CTL, "git patchelf mmdebstrap ip")
 add("packaging_raft", "e2e full packaging", "packaging/run", tools="cmake ninja pkg-config", arguments="raft")
@@ -288,9 +288,8 @@ add("response_memory", "e2e full load", "e2e.api.response_memory_test", SERVER, 
 add("zookeeper_upgrade", "e2e slow full load", "e2e.compat.released.zookeeper_upgrade", SERVER, OLD_SERVER)
 add("zookeeper_silent_client", "e2e slow full load", "e2e.compat.released.zookeeper_silent_client", SERVER, OLD_SERVER)
 # These two look for helm and Kubernetes' programs themselves, also in build/kubernetes.
-PODS = "bwrap /usr/sbin/dnsmasq ip openssl"
-add("helm_chart", "e2e slow full load packaging", "e2e.compat.kubernetes.chart", f"{CTL} conclave-snapshot conclave-backup", PODS)
-add("container_image", "e2e slow full load packaging", "e2e.compat.kubernetes.image", CTL, f"{PODS} cpack buildah mmdebstrap")
+add("helm_chart", "e2e slow full load packaging", "e2e.compat.kubernetes.node", f"{CTL} conclave-snapshot conclave-backup conclave-bench conclave-wal",
+    "containerd ip openssl cpack buildah mmdebstrap git curl")
 add("helm_listeners", "e2e full packaging", "e2e.compat.kubernetes.listeners", f"{CTL} conclave-backup", "unshare ip", skips=True)
 for topic in ("store", "faults", "leader_kills"):
     add_variant(f"zookeeper_{topic}_full", "e2e full load", f"zookeeper_{topic}", arguments="")

@@ -14,9 +14,10 @@ def buildah(folder: pathlib.Path, *words: object) -> str:
     return run("buildah", f"--root={folder}/storage", f"--runroot={folder}/run", "--storage-driver=vfs", *words)
 
 
-def build_packages(build: pathlib.Path, folder: pathlib.Path) -> list[pathlib.Path]:
-    """Writes the Debian packages of a build into the folder, and returns them. Raises ReleaseError."""
-    run("cpack", "--config", build / "CPackConfig.cmake", "-B", folder, cwd=folder.parent)
+def build_packages(build: pathlib.Path, folder: pathlib.Path, *components: str) -> list[pathlib.Path]:
+    """Writes the Debian packages of a build, or only these, into the folder, and returns them. Raises ReleaseError."""
+    only = ["-D", f"CPACK_COMPONENTS_ALL={';'.join(components)}"] if components else []
+    run("cpack", "--config", build / "CPackConfig.cmake", "-B", folder, *only, cwd=folder.parent)
     return sorted(folder.glob("*.deb"))
 
 

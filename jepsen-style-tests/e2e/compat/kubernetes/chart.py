@@ -1,36 +1,16 @@
-"""Installs the Helm chart on a real control plane, and checks what an operator does and what goes wrong. Needs root.
+"""The cases of installation, failures and restores. Each has a namespace and a release of its own, and node.py runs them."""
 
-The pods run the rendered commands on the programs under test. Each case has a namespace and a release of its own.
-"""
-
-import argparse
 import json
-import os
-import pathlib
 import re
 import shutil
 import time
-import traceback
-from collections.abc import Callable
 
-from e2e.compat.kubernetes import values
-from e2e.compat.kubernetes.container import Image
-from e2e.compat.kubernetes.control_plane import NODES, ControlPlane
-from e2e.compat.kubernetes.kubelet import DNS_DELAY_S, Kubelet
-from e2e.compat.kubernetes.release import CHART, TIMEOUT, Release, repeating, wait
-from e2e.support.sandbox import error_of, run, run_in_sandbox
-from e2e.support.settings import BIN
+from e2e.compat.kubernetes.image import CHART
+from e2e.compat.kubernetes.release import ON_NODE, TIMEOUT, Release, wait
+from e2e.support.sandbox import error_of, run
 
-Case = Callable[[Release], None]
-CASES: dict[str, Case] = {}
-OBSERVE_S = 12  # how long a case watches for something that must not happen
-STALE_DNS_S = 10
+OBSERVE_S = 40  # how long a case watches for something that must not happen; longer than the DNS cache
 BACKUP = "backup.to=/backup/prod,backup.existingClaim=archive,backup.extraArgs={--interval=1s}"
-
-
-def case(function: Case) -> Case:
-    CASES[function.__name__] = function
-    return function
 
 
 def expect_waiting(release: Release, *ordinals: int) -> None:
@@ -49,28 +29,19 @@ def delete_claims(release: Release, *ordinals: int) -> None:
     release.kubectl("delete", "pvc", *(f"data-conclave-{ordinal}" for ordinal in ordinals))
 
 
-case(values.rejects_bad_values)
-case(values.renders_values)
-case(values.renders_zookeeper_listener)
-
-
-@case
 def first_installation(release: Release) -> None:
     """Without Secrets, the installation fails with commands that make it work."""
     error = error_of("helm", "-n", release.namespace, "install", "conclave", CHART)
     commands = re.findall(r"^  ((?:conclavectl|kubectl) .*)$", error, re.MULTILINE)
     assert len(commands) == 3 and not release.items("services"), error
-    run("sh", "-ec", "\n".join(commands), cwd=release.folder, env=os.environ | {"PATH": f"{BIN}:{os.environ['PATH']}"})
+    run("sh", "-ec", "\n".join(commands), cwd=release.folder)
     release.install()
     release.expect_healthy()
-    assert len({pod["spec"]["nodeName"] for pod in release.items("pods")}) == 3
-    client, certs = (f"{BIN}/conclavectl", f"--endpoints=https://conclave.{release.namespace}.svc:2379"), release.folder / "certs/clients/root"
-    assert "Authentication Status: true" in run(*client, f"--certs-dir={certs}", "auth", "status")
-    error_of(*client, f"--cacert={certs}/ca.crt", "get", "key")
+    assert "Authentication Status: true" in release.ctl("auth", "status")
+    error_of(*release.ctl_command()[:2], f"--cacert={release.folder}/certs/clients/root/ca.crt", "get", "key")
     assert not any(pod.restarts for pod in release.pods())
 
 
-@case
 def without_tls_and_with_the_longest_name(release: Release) -> None:
     release.name = "conclave-".ljust(44, "x")
     release.install("tls.enabled=false", "readReplicas.count=1")
@@ -78,38 +49,26 @@ def without_tls_and_with_the_longest_name(release: Release) -> None:
     release.expect_healthy(2)
 
 
-@case
-def rolling_restart_with_stale_dns(release: Release) -> None:
-    release.install()
-    before, old_pods = release.expect_healthy(), set(release.pods())
-    release.kubelet.dns_delay_s = STALE_DNS_S
-    ready_counts = set()
-    with release.writing() as successes, repeating(lambda: ready_counts.add(len(release.ready())), 0.05):
-        release.upgrade("--wait", "--set=extraArgs={--auto-compaction-retention=1h},bootstrap.allowed=false")
-    assert min(ready_counts) == 2, ready_counts
-    for pod in old_pods:
-        assert any(pod.name not in ready for ready in successes), f"no write succeeded while {pod.name} restarted"
-    assert not old_pods & set(release.pods())
-    assert release.expect_healthy() == before
-
-
-@case
 def node_drain(release: Release) -> None:
-    """A drained member moves to another node. The disruption budget blocks a second drain until it is back."""
+    """The disruption budget blocks a second eviction until the first member is back."""
     release.install()
     before = release.expect_healthy()
-    nodes = {pod["metadata"]["name"]: pod["spec"]["nodeName"] for pod in release.items("pods")}
-    with release.writing():
-        release.kubelet.held.add("conclave-0")
-        release.kubectl("drain", nodes["conclave-0"], TIMEOUT)
-        assert "disruption budget" in error_of("kubectl", "drain", nodes["conclave-1"], "--timeout=6s")
+
+    def evict(name: str) -> tuple:
+        body = release.folder / "eviction.json"
+        body.write_text(json.dumps({"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": name}}))
+        return "kubectl", "create", f"--raw=/api/v1/namespaces/{release.namespace}/pods/{name}/eviction", f"--filename={body}"
+
+    with release.writing(), release.unmountable(0):
+        release.kubectl("wait", "pdb/conclave", "--for=condition=DisruptionAllowed", TIMEOUT)
+        run(*evict("conclave-0"))
+        assert "disruption budget" in error_of(*evict("conclave-1"))
         release.put()
-        release.kubelet.held.clear()
-        release.kubectl("drain", nodes["conclave-1"], TIMEOUT)
+        wait(lambda: not release.pod(0).address, "the evicted pod is gone")
     assert release.expect_healthy() == before
+    release.kubectl("wait", "pdb/conclave", "--for=condition=DisruptionAllowed", TIMEOUT)
 
 
-@case
 def replaced_volumes(release: Release) -> None:
     """Each member, also the founder, rejoins under a new ID."""
     release.install()
@@ -123,7 +82,6 @@ def replaced_volumes(release: Release) -> None:
             voters = new_voters
 
 
-@case
 def empty_identity_file(release: Release) -> None:
     """The member names the file and changes nothing. A new volume repairs it."""
     release.install()
@@ -131,14 +89,13 @@ def empty_identity_file(release: Release) -> None:
     (release.volume("data-conclave-0") / "data/member/identity.json").write_text("")
     release.delete_pods(0)
     wait(lambda: release.pod(0).restarts, "the member exits")
-    assert "identity.json" in release.pod(0).log.read_text()
+    assert "identity.json" in release.log("conclave-0")
     release.put()
     assert release.identity() == before
     release.replace_volume(0)
     assert release.expect_healthy()[0] == before[0]
 
 
-@case
 def stopping_never_changes_the_membership(release: Release) -> None:
     """Scales to one pod and to none behind Helm's back, and reinstalls the release on its volumes."""
     release.install()
@@ -156,7 +113,6 @@ def stopping_never_changes_the_membership(release: Release) -> None:
     assert release.expect_healthy() == before
 
 
-@case
 def resize(release: Release) -> None:
     """Grows and shrinks, also onto retained volumes and by a rollback, without restarting the first member."""
     release.install()
@@ -170,10 +126,9 @@ def resize(release: Release) -> None:
         for size in (1, 3):
             release.upgrade("--wait", f"--set=size={size}")
             assert release.expect_healthy(size)[0] == cluster_id
-    assert release.pod(0) is first_pod and first_pod.restarts == 0
+    assert release.pod(0) == first_pod and first_pod.restarts == 0
 
 
-@case
 def one_volume_survives(release: Release) -> None:
     """No second cluster forms, whether the survivor is down or up. The operator then accepts the loss."""
     release.install()
@@ -181,12 +136,11 @@ def one_volume_survives(release: Release) -> None:
     release.ctl("endpoint", "health", "--cluster")  # a linearizable read at each member, so the survivor has every write
     release.scale(0)
     delete_claims(release, 0, 1)
-    release.kubelet.held.add("conclave-2")
-    release.scale(3)
-    expect_waiting(release, 0, 1)
-    release.kubelet.held.clear()
+    with release.unmountable(2):
+        release.scale(3)
+        expect_waiting(release, 0, 1)
     expect_waiting(release, 0, 1, 2)
-    found = wait(lambda: re.search(r"--recover[ =]([0-9a-f]+:[0-9a-f]+)", release.pod(2).log.read_text()), "the survivor logs the remedy")
+    found = wait(lambda: re.search(r"--recover[ =]([0-9a-f]+:[0-9a-f]+)", release.log("conclave-2")), "the survivor logs the remedy")
     release.delete_stateful_sets()
     delete_claims(release, 0, 1)
     release.upgrade("--no-hooks", "--wait", f"--set=bootstrap.recover={found[1]}")
@@ -196,7 +150,6 @@ def one_volume_survives(release: Release) -> None:
     assert release.expect_healthy() == recovered
 
 
-@case
 def restore_from_a_surviving_volume(release: Release) -> None:
     release.install()
     cluster_id, _ = release.expect_healthy()
@@ -210,7 +163,6 @@ def restore_from_a_surviving_volume(release: Release) -> None:
     assert release.expect_healthy() == restored
 
 
-@case
 def no_volume_survives(release: Release) -> None:
     """The pods wait while bootstrap.allowed is false, and otherwise form an empty cluster."""
     release.install()
@@ -227,7 +179,6 @@ def no_volume_survives(release: Release) -> None:
     assert release.expect_healthy()[0] != cluster_id
 
 
-@case
 def read_replicas(release: Release) -> None:
     release.install("readReplicas.count=2")
     before = release.expect_healthy()
@@ -240,25 +191,22 @@ def read_replicas(release: Release) -> None:
     assert release.expect_healthy() == before
 
 
-@case
 def backup_and_restore(release: Release) -> None:
     """Restores the agent's archive. A remaining old volume blocks the restore, and an old member that returns later is rejected."""
     cluster_id = install_with_backup(release)
     release.uninstall()
     shutil.copytree(release.volume("data-conclave-2") / "data", release.folder / "old")
     delete_claims(release, 0, 1)
-    release.helm("install", "conclave", CHART, f"--set={BACKUP},bootstrap.from=/backup/prod")
+    release.helm("install", "conclave", CHART, ON_NODE, f"--set={BACKUP},bootstrap.from=/backup/prod")
     expect_waiting(release, 0, 1, 2)
     release.replace_volume(2)
     restored = release.expect_healthy()
     assert restored[0] != cluster_id
 
-    release.kubelet.held.add("conclave-2")
-    release.delete_pods(2)
-    data = release.volume("data-conclave-2") / "data"
-    shutil.rmtree(data)
-    run("chown", "-R", "10001:10001", shutil.move(release.folder / "old", data))
-    release.kubelet.held.clear()
+    with release.unmountable(2) as volume:
+        release.delete_pods(2)
+        shutil.rmtree(volume / "data")
+        run("chown", "-R", "10001:10001", shutil.move(release.folder / "old", volume / "data"))
     wait(lambda: release.probe(2, "/livez")[0] == 200 or release.pod(2).restarts, "the old member starts")
     time.sleep(OBSERVE_S)
     assert release.ready() == {"conclave-0", "conclave-1"} and release.keys() == release.acknowledged
@@ -266,7 +214,6 @@ def backup_and_restore(release: Release) -> None:
     assert release.expect_healthy()[0] == restored[0]
 
 
-@case
 def restore_of_an_earlier_timeline(release: Release) -> None:
     """After the loss of all volumes, the agent archives the empty cluster as a second timeline. The operator restores the first."""
     install_with_backup(release)
@@ -290,8 +237,7 @@ def restore_of_an_earlier_timeline(release: Release) -> None:
 
 def install_with_backup(release: Release) -> int:
     """Returns the cluster ID once the archive has every write."""
-    release.kubelet.plane.request("POST", f"/api/v1/namespaces/{release.namespace}/persistentvolumeclaims", {
-        "metadata": {"name": "archive"}, "spec": {"accessModes": ["ReadWriteMany"], "resources": {"requests": {"storage": "1Gi"}}}})
+    release.create("PersistentVolumeClaim", {"name": "archive"}, spec={"accessModes": ["ReadWriteMany"], "resources": {"requests": {"storage": "1Gi"}}})
     release.install(BACKUP)
     cluster_id, _ = release.expect_healthy()
     revision = json.loads(release.ctl("get", "key", "-w", "json"))["header"]["revision"]
@@ -305,31 +251,6 @@ def timelines(release: Release) -> list[dict]:
     return [timeline for timeline in json.loads(listed.stdout)["timelines"] if timeline["restorable"]] if listed.returncode == 0 else []
 
 
-def run_cases(names: list[str], image: Image, folder: pathlib.Path) -> int:
-    """Runs the cases on one control plane, and returns the exit status."""
-    kubelet = Kubelet(ControlPlane(folder), image, folder)
-    failed = []
-    for name in names:
-        began = time.monotonic()
-        release = Release(kubelet, name.replace("_", "-"))
-        try:
-            CASES[name](release)
-            release.remove()
-            assert not kubelet.complaints, kubelet.complaints
-        except (AssertionError, TimeoutError):
-            traceback.print_exc()
-            release.print_logs()
-            release.remove()
-            failed.append(name)
-        print(f"{name}: {'FAILED' if name in failed else 'ok'} in {time.monotonic() - began:.0f} s", flush=True)
-        kubelet.held, kubelet.complaints, kubelet.dns_delay_s = set(), [], DNS_DELAY_S
-        run("kubectl", "uncordon", *NODES)
-    return 1 if failed else 0
-
-
-def add_options(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("--case", action="append", choices=CASES, help="run only this case; may be repeated")
-
-
-def main(options: argparse.Namespace) -> int:
-    return run_in_sandbox(lambda folder: run_cases(options.case or list(CASES), Image.of_build(folder / "image"), folder))
+CASES = (resize, backup_and_restore, restore_of_an_earlier_timeline, one_volume_survives, no_volume_survives, restore_from_a_surviving_volume,
+         stopping_never_changes_the_membership, replaced_volumes, empty_identity_file, node_drain, read_replicas, first_installation,
+         without_tls_and_with_the_longest_name)

@@ -1,50 +1,48 @@
-"""Builds the container image from the Debian packages of the build, checks it, and runs cases of the chart on it. Needs root.
+"""Builds the images of the test node. Conclave's comes from the Debian packages, through the code of scripts/release."""
 
-scripts/release builds its image with the same code, which needs Debian's archive but no registry.
-"""
-
-import argparse
-import json
 import pathlib
+import tempfile
 
-from e2e.compat.kubernetes.chart import run_cases
-from e2e.compat.kubernetes.container import Image
-from e2e.support.sandbox import run_in_sandbox
+import yaml
+
+from e2e import REPOSITORY
+from e2e.support import released_servers
 from e2e.support.settings import BUILD
 from release.image import IMAGE, build_image, build_packages, buildah
 
-# Between them, these run every program of the chart.
-CASES = ["first_installation", "backup_and_restore"]
+CHART = REPOSITORY / "packaging/helm"
+TOOLS = REPOSITORY / "build/kubernetes/bin"
+REGISTRY = "registry.example"
+VERSION = yaml.safe_load((CHART / "Chart.yaml").read_text())["appVersion"]
+OLD_COMMIT, OLD_VERSION = "49524694", "0.4.0"
 
 
-def build(folder: pathlib.Path, packages: str | None) -> None:
-    """Leaves the image in the container `conclave`."""
-    if not packages:
-        build_packages(pathlib.Path(BUILD), folder / "packages")
-    build_image(folder, pathlib.Path(packages or folder / "packages").resolve())
-    buildah(folder, "from", "--pull-never", "--name=conclave", IMAGE)
-
-
-def check(folder: pathlib.Path) -> int:
-    settings = json.loads(buildah(folder, "inspect", "--type=image", IMAGE))["OCIv1"]["config"]
-    assert settings["User"] == "10001:10001" and not settings.get("Entrypoint"), settings
-
-    def inside(script: str) -> str:
-        return buildah(folder, "run", "--isolation=chroot", "conclave", "--", "sh", "-ec", script)
-
-    assert inside("id -un") == "conclave"
-    assert inside("command -v systemctl || true") == ""
-    assert "etcd Version" in inside("etcd --version")
-    # The default command serves localhost, before the control plane takes that port.
-    served = inside(f"{' '.join(settings['Cmd'])} & etcdctl --dial-timeout=60s --command-timeout=60s put key value; kill $!; wait")
-    assert served.endswith("OK"), served
-    print("image: ok", flush=True)
-    return run_cases(CASES, Image(pathlib.Path(buildah(folder, "mount", "conclave"))), folder)
-
-
-def add_options(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("--packages", metavar="FOLDER", help="use these Debian packages instead of running cpack")
-
-
-def main(options: argparse.Namespace) -> int:
-    return run_in_sandbox(check, lambda folder: build(folder, options.packages))
+def build_images(output: pathlib.Path) -> None:
+    """Writes one archive for each image that the folder lacks. The images of OLD_VERSION have that release's server, and today's tools."""
+    old_server = released_servers.find(OLD_COMMIT)
+    control_plane = [TOOLS / f"kube-{name}" for name in ("apiserver", "controller-manager", "scheduler")]
+    images: dict[str, tuple[str, list, str]] = {  # the base, the files for /usr/bin, and a setting
+        "pause:3.10.1": ("scratch", ["/bin/busybox"], '--entrypoint=["/usr/bin/busybox","sleep","2147483647"]'),
+        "control-plane:local": ("localhost/base", control_plane, ""),
+        f"conclave:{VERSION}": (IMAGE, [], ""),
+        f"conclave:{OLD_VERSION}": (IMAGE, [old_server], ""),
+        f"etcd:{VERSION}": (IMAGE, [], "--user=0"),
+        f"etcd:{OLD_VERSION}": (IMAGE, [old_server], "--user=0"),
+    }
+    missing = {name: path for name in images if not (path := output / f"{name.replace(':', '-')}.image").exists()}
+    if not missing:
+        return
+    output.mkdir(parents=True, exist_ok=True)
+    with tempfile.TemporaryDirectory(dir=output) as temporary:
+        folder = pathlib.Path(temporary)
+        build_packages(pathlib.Path(BUILD), folder / "packages", "server", "tools")
+        build_image(folder, folder / "packages")
+        for name, path in missing.items():
+            base, files, setting = images[name]
+            container = buildah(folder, "from", "--pull-never", base)
+            if files:
+                buildah(folder, "copy", container, *files, "/usr/bin/")
+            if setting:
+                buildah(folder, "config", setting, container)
+            buildah(folder, "commit", "--rm", container, f"docker-archive:{folder}/new:{REGISTRY}/{name}")
+            (folder / "new").rename(path)

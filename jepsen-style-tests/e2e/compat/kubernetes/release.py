@@ -1,6 +1,8 @@
 """One release of the chart in a namespace of its own, with the commands of an operator and a client that keeps writing."""
 
 import contextlib
+import dataclasses
+import http.client
 import itertools
 import json
 import pathlib
@@ -9,19 +11,47 @@ import threading
 from collections.abc import Callable, Iterator
 
 from cluster import HANG_LIMIT_S, wait_until
-from e2e import REPOSITORY
-from e2e.compat.kubernetes.container import volume_folder
-from e2e.compat.kubernetes.kubelet import Kubelet, Pod, http_get
-from e2e.support.sandbox import run
+from e2e.compat.kubernetes.image import CHART, REGISTRY
+from e2e.support.http_json import exchange
+from e2e.support.sandbox import error_of, run
 from e2e.support.settings import CTL
 
-CHART = REPOSITORY / "packaging/helm"
-LIMIT_S = 3 * HANG_LIMIT_S  # for steps that restart several pods
+LIMIT_S = 6 * HANG_LIMIT_S  # for steps that restart several pods, each of which waits for the DNS cache
 TIMEOUT = f"--timeout={LIMIT_S}s"
+PROXY_PORT = 8001  # of `kubectl proxy`, which is much cheaper to poll than kubectl
+# The values with which many releases fit on the node.
+ON_NODE = f"--set=image.repository={REGISTRY}/conclave," + ",".join(
+    f"{owner}resources.requests.{request}" for owner in ("", "readReplicas.", "backup.") for request in ("cpu=20m", "memory=64Mi"))
+
+
+def http_get(address: str, port: int, path: str) -> tuple[int, str]:
+    """Returns the status and the body, or status 0 and the error."""
+    try:
+        return exchange(http.client.HTTPConnection(address, port, timeout=HANG_LIMIT_S), path, None)
+    except (OSError, http.client.HTTPException) as error:
+        return 0, str(error)
+
+
+@dataclasses.dataclass(frozen=True)
+class Pod:
+    """The state of a pod at one moment."""
+
+    name: str
+    uid: str
+    address: str
+    ready: bool
+    restarts: int
+
+    @staticmethod
+    def of(item: dict) -> "Pod":
+        metadata, status = item["metadata"], item["status"]
+        container = status.get("containerStatuses", [{}])[0]
+        return Pod(metadata["name"], metadata["uid"], status.get("podIP", ""),
+                   container.get("ready", False) and "deletionTimestamp" not in metadata, container.get("restartCount", 0))
 
 
 def wait(condition: Callable[[], object], what: str):
-    return wait_until(condition, LIMIT_S, what, every_s=0.3)
+    return wait_until(condition, LIMIT_S, what, every_s=1)
 
 
 @contextlib.contextmanager
@@ -45,48 +75,56 @@ def repeating(step: Callable[[], object], pause_s: float) -> Iterator[None]:
 class Release:
     """The namespace enforces the restricted Pod Security Standard."""
 
-    def __init__(self, kubelet: Kubelet, namespace: str):
-        self.kubelet, self.namespace, self.name = kubelet, namespace, "conclave"
-        self.folder = kubelet.folder / namespace
+    def __init__(self, namespace: str):
+        self.namespace, self.name = namespace, "conclave"
+        self.folder = pathlib.Path.home() / namespace
         self.folder.mkdir()
         self.acknowledged: set[str] = set()
         self._keys = map("/test/{}".format, itertools.count())
-        kubelet.plane.request("POST", "/api/v1/namespaces",
-                              {"metadata": {"name": namespace, "labels": {"pod-security.kubernetes.io/enforce": "restricted"}}})
+        self.create("Namespace", {"name": namespace, "labels": {"pod-security.kubernetes.io/enforce": "restricted"}})
         wait(lambda: self.items("serviceaccounts"), "the namespace has its service account")
 
-    def kubectl(self, *words: str) -> str:
-        return run("kubectl", "-n", self.namespace, *words)
+    def kubectl(self, *words: str, **options) -> str:
+        return run("kubectl", "-n", self.namespace, *words, **options)
+
+    def create(self, kind: str, metadata: dict, **fields) -> None:
+        self.kubectl("create", "--filename=-", input=json.dumps({"apiVersion": "v1", "kind": kind, "metadata": metadata, **fields}))
 
     def helm(self, *words: object) -> str:
         return run("helm", "-n", self.namespace, *words)
 
     def items(self, kind: str) -> list[dict]:
-        return self.kubelet.plane.items(f"/api/v1/namespaces/{self.namespace}/{kind}")
+        status, text = http_get("127.0.0.1", PROXY_PORT, f"/api/v1/namespaces/{self.namespace}/{kind}")
+        assert status == 200, text
+        return json.loads(text)["items"]
 
     def create_secrets(self) -> None:
         run(CTL, "cert", "init", "--dir", self.folder / "certs")
         for secret, folder in (("member", "member"), ("root", "clients/root")):
             self.kubectl("create", "secret", "generic", f"{self.name}-{secret}", f"--from-file={self.folder}/certs/{folder}")
 
-    def install(self, *settings: str) -> None:
+    def install(self, *settings: str, chart: pathlib.Path = CHART) -> None:
         """Installs the chart with these values, waits until it is ready, and writes a key."""
         if "tls.enabled=false" not in settings and not (self.folder / "certs").exists():
             self.create_secrets()
-        self.helm("install", self.name, CHART, "--wait", TIMEOUT, *(f"--set={setting}" for setting in settings))
+        self.helm("install", self.name, chart, ON_NODE, "--wait", TIMEOUT, *(f"--set={setting}" for setting in settings))
         self.put()
 
     def upgrade(self, *options: str) -> None:
         self.helm("upgrade", self.name, CHART, "--reuse-values", TIMEOUT, *options)
 
+    def failed_upgrade(self, *options: str) -> str:
+        """Returns the error of an upgrade that must fail."""
+        return error_of("helm", "-n", self.namespace, "upgrade", self.name, CHART, "--reuse-values", TIMEOUT, *options)
+
     def uninstall(self) -> None:
         self.helm("uninstall", self.name)
-        wait(lambda: not self.items("pods"), "all pods are gone")
+        wait(lambda: not self.pods(), "all pods are gone")
 
     def scale(self, count: int) -> None:
         """Changes the number of pods behind Helm's back."""
         self.kubectl("scale", f"statefulset/{self.name}", f"--replicas={count}")
-        wait(lambda: len([pod for pod in self.pods(deleted=True) if pod.is_alive() and self._is_member(pod)]) == count, f"{count} pods exist")
+        wait(lambda: len([pod for pod in self.pods() if self._is_member(pod)]) == count, f"{count} pods exist")
 
     def delete_stateful_sets(self) -> None:
         """Stops all members and replicas until the next upgrade."""
@@ -101,14 +139,31 @@ class Release:
         """Waits until the pods have stopped. kubectl's own wait can hang when a new pod takes the name at once."""
         pods = [self.pod(suffix) for suffix in suffixes]
         self.kubectl("delete", "pod", "--wait=false", "--ignore-not-found", *(pod.name for pod in pods))
-        wait(lambda: not any(pod.is_alive() for pod in pods), "the pods have stopped")
+        wait(lambda: not {pod.uid for pod in pods} & {pod.uid for pod in self.pods()}, "the pods have stopped")
 
     def volume(self, claim_name: str) -> pathlib.Path:
         (claim,) = [claim for claim in self.items("persistentvolumeclaims") if claim["metadata"]["name"] == claim_name]
-        return volume_folder(self.kubelet.folder, claim)
+        return pathlib.Path.home() / "volumes" / claim["spec"]["volumeName"]
 
-    def pods(self, deleted: bool = False) -> list[Pod]:
-        return [pod for pod in self.kubelet.pods.values() if pod.namespace == self.namespace and (deleted or not pod.deleted.is_set())]
+    @contextlib.contextmanager
+    def unmountable(self, ordinal: int) -> Iterator[pathlib.Path]:
+        """Keeps a new pod of this member from starting and from getting an address. Yields the folder with its volume's content."""
+        volume = self.volume(f"data-{self.name}-{ordinal}")
+        moved = volume.rename(volume.with_suffix(".away"))
+        yield moved
+        moved.rename(volume)
+        self.delete_pods(ordinal)  # ends the kubelet's backoff
+
+    def log(self, pod_name: str) -> str:
+        """Returns the output of all containers of the pods whose names start like this, including the containers that have exited."""
+        text = ""
+        for path in sorted(pathlib.Path("/var/log/pods").glob(f"{self.namespace}_{pod_name}*/*/*.log")):
+            with contextlib.suppress(FileNotFoundError):
+                text += path.read_text(errors="replace")
+        return text
+
+    def pods(self) -> list[Pod]:
+        return [Pod.of(item) for item in self.items("pods")]
 
     def pod(self, suffix: object) -> Pod:
         name = f"{self.name}-{suffix}"
@@ -122,14 +177,17 @@ class Release:
         return pod.name.removeprefix(f"{self.name}-").isdigit()
 
     def probe(self, suffix: object, path: str) -> tuple[int, str]:
-        return http_get(self.pod(suffix).address, 2381, path, HANG_LIMIT_S)
+        address = self.pod(suffix).address
+        return http_get(address, 2381, path) if address else (0, "the pod has no address")
 
-    def try_ctl(self, *words: str, service: str = "") -> subprocess.CompletedProcess:
-        """Runs conclavectl as root against a Service, by default that of the members."""
+    def ctl_command(self, service: str = "") -> list[str]:
+        """Returns the start of a command that runs conclavectl as root against a Service, by default that of the members."""
         certs = self.folder / "certs/clients/root"
         credentials = [f"--certs-dir={certs}"] if certs.exists() else []
-        endpoint = f"{service or self.name}.{self.namespace}.svc.cluster.local:2379"
-        return subprocess.run([CTL, f"--endpoints={endpoint}", *credentials, *words], text=True, capture_output=True, check=False)
+        return [CTL, f"--endpoints={service or self.name}.{self.namespace}.svc.cluster.local:2379", *credentials]
+
+    def try_ctl(self, *words: str, service: str = "") -> subprocess.CompletedProcess:
+        return subprocess.run([*self.ctl_command(service), *words], text=True, capture_output=True, check=False)
 
     def ctl(self, *words: str, service: str = "") -> str:
         """Repeats an idempotent command until it succeeds, and returns its output."""
@@ -180,15 +238,16 @@ class Release:
                 self.acknowledged.add(key)
                 successes.append(ready_before | self.ready())
 
-        with repeating(write, 0.2):
+        with repeating(write, 0.5):
             yield successes
         assert successes, "no write in the background succeeded"
 
-    def print_logs(self) -> None:
-        for pod in self.pods(deleted=True)[-6:]:
-            print(f"---- {pod.name} at {pod.address}: ready {pod.ready}, deleted {pod.deleted.is_set()}, {pod.restarts} restarts")
-            print(*pod.log.read_text(errors="replace").splitlines()[-20:], sep="\n")
+    def expect_no_forced_stop(self) -> None:
+        """Checks that the kubelet has restarted no container because of a probe."""
+        assert not [event for event in self.items("events") if "probe, will be restarted" in event["message"]]
+
+    def describe(self) -> str:
+        return "\n".join(line for pod in self.pods() for line in (f"---- {pod}", *self.log(pod.name).splitlines()[-20:]))
 
     def remove(self) -> None:
-        self.kubectl("delete", "statefulset,deployment,job,pod", "--all", "--wait=false")
-        wait(lambda: not self.items("pods"), "all pods are gone")
+        self.kubectl("delete", "namespace", self.namespace, "--wait=false")

@@ -6,7 +6,8 @@ from collections.abc import Iterator
 
 import yaml
 
-from e2e.compat.kubernetes.release import CHART, Release
+from e2e.compat.kubernetes.image import CHART
+from e2e.compat.kubernetes.release import Release
 from e2e.support.sandbox import error_of, run
 
 ALL_COMPONENTS = "--set=readReplicas.count=2,backup.to=s3://bucket/prod,backup.credentialsSecret=s3"
@@ -14,6 +15,10 @@ DIGEST_IMAGE = f"registry.example:5000/conclave@sha256:{'a' * 64}"
 # A part of the error, by setting.
 REJECTED = {
     "size=0": "size",
+    "zoneSpread=always": "zoneSpread",
+    "tls.certManager.issuerRef.name=ca": "tls.certManager has no effect",
+    "tls.certManager.enabled=true,tls.enabled=false": "tls.certManager has no effect",
+    "networkPolicy.clients[0].ipBlock.cidr=10.0.0.0/8": "networkPolicy.enabled",
     "size=10": "size",
     "size=null": "size",
     "replicaCount=3": "replicaCount",
@@ -72,10 +77,15 @@ def renders_zookeeper_listener(_: Release) -> None:
         assert manifests.count("{name: zookeeper, port: 2181, targetPort: zookeeper}") == 4, manifests
 
 
+def rendered(kind: str, settings: str, *options: str) -> list[dict]:
+    """Returns the objects of one kind, or all objects if `kind` is empty."""
+    objects = yaml.safe_load_all(run("helm", "template", "conclave", CHART, ALL_COMPONENTS, f"--set={settings}", *options))
+    return [item for item in objects if kind in {"", item["kind"]}]
+
+
 def rendered_pods(settings: str) -> dict[str, dict]:
     """Returns the pod templates by component."""
-    objects = yaml.safe_load_all(run("helm", "template", "conclave", CHART, ALL_COMPONENTS, f"--set={settings}"))
-    pods = [item["spec"]["template"] for item in objects if "template" in item.get("spec", {})]
+    pods = [item["spec"]["template"] for item in rendered("", settings) if "template" in item.get("spec", {})]
     return {pod["metadata"]["labels"]["app.kubernetes.io/component"]: pod for pod in pods}
 
 
@@ -119,3 +129,35 @@ def renders_values(release: Release) -> None:
     (timeout,) = [word for word in job["template"]["spec"]["containers"][0]["args"] if word.startswith("--timeout=")]
     attempts_s = (job["backoffLimit"] + 1) * int(timeout.removeprefix("--timeout=").removesuffix("s"))
     assert attempts_s + 10 * (2 ** job["backoffLimit"] - 1) < job["activeDeadlineSeconds"]
+
+
+def renders_platform_options(_: Release) -> None:
+    pods = rendered_pods("zoneSpread=required")
+
+    def selected(selector: dict) -> set[str]:
+        wanted = {key: [value] for key, value in selector.get("matchLabels", {}).items()}
+        wanted |= {rule["key"]: rule["values"] for rule in selector.get("matchExpressions", [])}
+        return {name for name, pod in pods.items() if all(pod["metadata"]["labels"][key] in allowed for key, allowed in wanted.items())}
+
+    assert not {"PodMonitor", "PrometheusRule", "NetworkPolicy", "Certificate"} & {item["kind"] for item in rendered("", "size=3")}
+    for component in ("member", "replica"):
+        (spread,) = pods[component]["spec"]["topologySpreadConstraints"]
+        assert spread["whenUnsatisfiable"] == "DoNotSchedule" and selected(spread["labelSelector"]) == {component}
+
+    (policy,) = rendered("NetworkPolicy", "networkPolicy.enabled=true,zookeeper.enabled=true,networkPolicy.clients[0].ipBlock.cidr=10.0.0.0/8")
+    sources = {port["port"]: [selected(source["podSelector"]) if "podSelector" in source else source for source in rule["from"]]
+               for rule in policy["spec"]["ingress"] for port in rule["ports"]}
+    clients, scrapers = [{"resize", "backup"}, {"ipBlock": {"cidr": "10.0.0.0/8"}}], [{"namespaceSelector": {}}]
+    assert sources == {2380: [{"member", "replica"}], 2379: clients, 2181: clients, 2381: scrapers, 2382: scrapers}, sources
+
+    (monitor,) = rendered("PodMonitor", "monitoring.podMonitor=true,monitoring.labels.release=prometheus")
+    assert selected(monitor["spec"]["selector"]) == {"member", "replica", "backup"} and monitor["metadata"]["labels"]["release"] == "prometheus"
+    cluster, backup = (yaml.safe_load((CHART / f"rules/{name}.rules.yml").read_text())["groups"] for name in ("conclave", "conclave-backup"))
+    for settings, groups in (("", cluster + backup), (",backup.to=", cluster)):
+        assert rendered("PrometheusRule", f"monitoring.alerts=true{settings}")[0]["spec"]["groups"] == groups
+
+    old = rendered("", "image.tag=0.4.0")
+    assert "--require-healthy" not in str(old) and "/readyz" not in str([item for item in old if item["kind"] == "Deployment"])
+
+
+CASES = (rejects_bad_values, renders_values, renders_zookeeper_listener, renders_platform_options)

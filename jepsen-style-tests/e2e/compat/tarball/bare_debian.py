@@ -7,11 +7,13 @@ use mutual TLS, backs them up and restores them. Everything runs in a private ne
 import argparse
 import contextlib
 import pathlib
+import platform
 import re
 import shutil
 import subprocess
 import tarfile
 import time
+import unittest
 from collections.abc import Iterator
 
 from cluster import HANG_LIMIT_S, Authority, wait_until
@@ -22,6 +24,8 @@ from e2e.support.s3_mock import Mock
 from e2e.support.sandbox import BRIDGE, GATEWAY, run, run_in_sandbox
 from e2e.support.settings import BUILD
 from release.checkout import read_checkout
+from release.commands import ReleaseError
+from release.libraries import OLDEST_GLIBC, check_symbol_versions, install_from_conda_forge
 from release.tarball import LIBRARIES, NOTICES, build_tarball
 
 SUITES = ("bookworm", "trixie")
@@ -55,16 +59,31 @@ def check_contents(tarball: pathlib.Path) -> None:
         files = {entry.name.partition("/")[2]: archive.extractfile(entry).read() if entry.isfile() else b"" for entry in archive}
     assert sorted(name.removeprefix("bin/") for name in files if name.startswith("bin/")) == list(PROGRAMS), list(files)
     check_notices(files)
-    commands = blocks("production.md", "Tarball")[1]
+    commands = blocks("install.md", "Tarball")[1]
     assert commands in (REPOSITORY / "README.md").read_text(encoding="utf-8"), "README.md has other commands than the manual"
     assert commands.partition("\n")[2] in files["README.md"].decode(), "the tarball's README has other commands than the manual"
+
+
+def programs_start_with_the_oldest_glibc(tarball: pathlib.Path, folder: pathlib.Path) -> None:
+    """Resolves all symbols with that glibc's loader. Also checks that a release would reject Debian's libstdc++."""
+    install_from_conda_forge(folder, f"sysroot_linux-{platform.machine().removeprefix('x86_')}={OLDEST_GLIBC}")
+    (loader,) = folder.glob("*-conda-*/sysroot/lib64/ld-linux*")
+    shutil.unpack_archive(tarball, folder)
+    (root,) = folder.glob("conclave-*")
+    for program in PROGRAMS:
+        command = [loader, "--library-path", loader.parent, root / "bin" / program, "--help"]
+        done = subprocess.run(command, env={"LD_BIND_NOW": "1"}, capture_output=True, text=True, timeout=HANG_LIMIT_S, check=False)
+        assert done.returncode == 0 or "see conclavectl" in done.stderr, done  # its helper programs have no help of their own
+    shutil.copy(f"/usr/lib/{platform.machine()}-linux-gnu/libstdc++.so.6", root / LIBRARIES)
+    with unittest.TestCase().assertRaisesRegex(ReleaseError, r"libstdc\+\+.so.6 needs GLIBC_2.36"):
+        check_symbol_versions(root, OLDEST_GLIBC)
 
 
 def newcomer_elects_a_leader(system: System) -> None:
     unwanted = r"-name 'python*' -o -name 'libgrpc*' -o -name 'libprotobuf*' -o -name cc -o -name gcc -o -name 'g++' -o -name 'clang*'"
     assert (found := system.run(rf"find /usr/bin /usr/lib \( {unwanted} \) ! -type d", ROOT)) == "", found
     began = time.monotonic()
-    said = system.run(blocks("production.md", "Tarball")[1] + "kill %1; wait %1")
+    said = system.run(blocks("install.md", "Tarball")[1] + "kill %1; wait %1")
     seconds = time.monotonic() - began
     assert said == "I am the leader\n" and seconds < NEWCOMER_MAX_S, (said, seconds)
     print(f"{system.root.name}: a leader after {seconds:.1f} s", flush=True)
@@ -83,7 +102,7 @@ def crash_logs_function_names(system: System) -> None:
 
 def install(system: System) -> None:
     """Follows the manual, except for the commands of systemd, which the system lacks."""
-    copy = blocks("production.md", "Tarball")[2].splitlines()[0]
+    copy = blocks("install.md", "Tarball")[2].splitlines()[0]
     system.run(f"cd conclave-*/\n{copy}\ncd ..\nrm -r conclave-*/", ROOT)
     assert "ExecStart=/usr/local/bin/conclave\n" in system.run("cat /usr/local/lib/systemd/system/conclave.service")
 
@@ -149,6 +168,11 @@ def uses_the_systems_cas_and_time_zones(system: System) -> None:
             # Read as UTC, this time would be hours before the first snapshot.
             restore = """conclavectl backup restore s3://bucket/prod --time "$(date -d '3 seconds ago' '+%F %T')" --output backup.db"""
             wait_until(lambda: system.succeeds(restore), HANG_LIMIT_S, "a restore from S3", every_s=1)
+        # First only the hashed folder has the CA, and then only RHEL's file.
+        system.run("mv /etc/ssl/certs/ca-certificates.crt /bundle", ROOT)
+        system.run("conclavectl backup list s3://bucket/prod")
+        system.run("rm -r /etc/ssl/certs; install -D -m 644 /bundle /etc/pki/tls/certs/ca-bundle.crt", ROOT)
+        system.run(f"conclavectl backup list s3://bucket/prod; {identity}")
     system.run("conclavectl snapshot status backup.db")
 
 
@@ -182,6 +206,7 @@ def prepare(folder: pathlib.Path, tarball: pathlib.Path | None) -> None:
     else:
         tarball = pathlib.Path(shutil.copy(tarball, folder))
     check_contents(tarball)
+    programs_start_with_the_oldest_glibc(tarball, folder / "oldest")
     for suite in SUITES:
         create_system(suite, folder / suite)
 
@@ -201,4 +226,4 @@ def add_options(parser: argparse.ArgumentParser) -> None:
 
 
 def main(options: argparse.Namespace) -> int:
-    return run_in_sandbox(check, lambda folder: prepare(folder, options.tarball), programs=())
+    return run_in_sandbox(check, lambda folder: prepare(folder, options.tarball))

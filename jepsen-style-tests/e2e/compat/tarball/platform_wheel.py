@@ -75,4 +75,4 @@ def add_options(parser: argparse.ArgumentParser) -> None:
 
 
 def main(options: argparse.Namespace) -> int:
-    return run_in_sandbox(check, lambda folder: prepare(folder, options.wheel), programs=())
+    return run_in_sandbox(check, lambda folder: prepare(folder, options.wheel))
