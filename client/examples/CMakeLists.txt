@@ -8,7 +8,7 @@ foreach(example IN ITEMS worker registry limits snippets config_snippets electio
   endif()
 endforeach()
 
-# Examples of the test kit: the code of docs/guides/testing-your-service.md, and a service with its test.
+# Examples of the test kit: the code of docs/guides/unit-tests.md, and a service with its test.
 add_executable(testing_snippets testing_snippets.cc)
 target_link_libraries(testing_snippets PRIVATE conclave_testing_kit)
 set_target_properties(testing_snippets PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${CMAKE_BINARY_DIR}/bin/examples")

@@ -1,4 +1,4 @@
-// The complete program at the start of docs/guides/elections.md. .ci/tidy checks that the page
+// The complete program at the start of docs/guides/elections-cpp.md. .ci/tidy checks that the page
 // shows the code between the marks.
 
 // [program]

@@ -1,4 +1,4 @@
-// Runs the code of docs/guides/testing-your-service.md, which is marked as in snippets.cc. With
+// Runs the code of docs/guides/unit-tests.md, which is marked as in snippets.cc. With
 // --cluster it also runs the snippet that needs conclave-cluster.
 #include <conclave/election.h>
 #include <conclave/testing/cluster.h>

@@ -12,7 +12,7 @@
 namespace conclave::health {
 namespace {
 
-// docs/operations/troubleshooting.md lists these limits.
+// docs/reference/diagnostics.md lists these limits.
 constexpr uint64_t kLagEntriesMax =
     5000;  // etcd rejects requests at a member that is this far back
 constexpr int64_t kQuotaWarningPercent = 80;
@@ -51,7 +51,7 @@ std::string RemedyForSilence(const Cluster& cluster, const Quorum& quorum, const
   // Without a quorum no member can be replaced.
   if (!quorum.works || member.is_replica || !cluster.uses_join) return remedy;
   if (!*cluster.uses_join) {
-    return remedy + " If it is lost for good, see \"Replace a member\" in membership.md.";
+    return remedy + " If it is lost for good, see \"Replace a member\" in static-clusters.md.";
   }
   if (SparesOf(cluster).empty()) {
     return remedy + " If it is lost for good, start another node with the same --join.";

@@ -33,7 +33,7 @@ EXPECTED = (Refused, ScenarioError, ClientsFailed, MemberFailed, NoAnswer, Value
 
 EPILOG = """\
 Exit status: 0 all checks passed, 1 a check found a violation, 2 the result is undecided, 3 the run could not be carried out.
-docs/guides/testing-your-service.md explains faults, workloads and scenarios.
+docs/reference/fault-injection.md explains faults, workloads and scenarios.
 """
 
 

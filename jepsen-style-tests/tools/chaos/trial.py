@@ -6,7 +6,7 @@
                 trial.wait(2)
             trial.check("three members", len(cluster.members) == 3)
 
-docs/guides/testing-your-service.md explains it to users.
+docs/reference/fault-injection.md explains it to users.
 """
 
 import argparse

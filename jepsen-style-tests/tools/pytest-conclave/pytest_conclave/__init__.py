@@ -1,4 +1,4 @@
-"""pytest fixtures that run the installed conclave-cluster and conclave-chaos. See docs/guides/testing-your-service.md."""
+"""pytest fixtures that run the installed conclave-cluster and conclave-chaos. See docs/guides/test-cluster.md."""
 
 from __future__ import annotations
 
