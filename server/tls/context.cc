@@ -88,8 +88,10 @@ int AcceptAsEtcd(int ok, X509_STORE_CTX* store) {
     const uint32_t wanted = SSL_is_server(SessionOf(store)) == 1 ? XKU_SSL_CLIENT : XKU_SSL_SERVER;
     accepted = (X509_get_extended_key_usage(certificate) & (wanted | XKU_ANYEKU)) != 0;
   } else if (error == X509_V_ERR_HOSTNAME_MISMATCH) {
-    accepted = IsValidForName(certificate,
-                              X509_VERIFY_PARAM_get0_host(X509_STORE_CTX_get0_param(store), 0));
+    X509_VERIFY_PARAM* const wanted = X509_STORE_CTX_get0_param(store);
+    for (int i = 0; const char* const host = X509_VERIFY_PARAM_get0_host(wanted, i); ++i) {
+      accepted |= IsValidForName(certificate, host);
+    }
   }
   if (accepted) X509_STORE_CTX_set_error(store, X509_V_OK);
   return accepted ? 1 : 0;

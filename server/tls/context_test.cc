@@ -91,6 +91,9 @@ TEST_F(TlsContextTest, OnlyAllowedNamesComeIn) {
 TEST_F(TlsContextTest, WhoIsDialledMustHaveTheNameThatWasDialled) {
   EXPECT_EQ(SaidOfServer({}, "localhost"), "");
   EXPECT_EQ(SaidOfServer({}, "127.0.0.1"), "");
+  EXPECT_EQ(SaidOfServer({}, "localhost,10.0.0.1"), "");
+  EXPECT_EQ(SaidOfServer({}, "peers,127.0.0.1"), "");
+  EXPECT_THAT(SaidOfServer({}, "peers,10.0.0.1"), HasSubstr("another name"));
   EXPECT_THAT(SaidOfServer({}, "10.0.0.1"), HasSubstr("another name"));
   EXPECT_THAT(SaidOfServer({.common_name = "h", .names = ""}, "h"), HasSubstr("another name"));
   EXPECT_THAT(SaidOfServer({.usage = "clientAuth"}, "localhost"), HasSubstr("key usage"));

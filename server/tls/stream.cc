@@ -49,8 +49,11 @@ TlsStream::TlsStream(std::shared_ptr<const TlsContext> context, TlsEnd end, cons
   if (X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl_.get()), host.c_str()) == 1) return;
   ERR_clear_error();
   SSL_set_hostflags(ssl_.get(), X509_CHECK_FLAG_NEVER_CHECK_SUBJECT);
-  CHECK(SSL_set1_host(ssl_.get(), host.c_str()) == 1);
-  SSL_set_tlsext_host_name(ssl_.get(), host.c_str());
+  const std::string name = host.substr(0, host.find(',', 1));
+  CHECK(SSL_set1_host(ssl_.get(), name.c_str()) == 1);
+  SSL_set_tlsext_host_name(ssl_.get(), name.c_str());
+  if (name != host)
+    X509_VERIFY_PARAM_add1_host(SSL_get0_param(ssl_.get()), &host[name.size() + 1], 0);
 }
 
 // ---- What OpenSSL takes for the network. ----

@@ -23,6 +23,7 @@ namespace conclave::server {
 class TlsStream final : public ByteStream {
  public:
   // `host`, of the dialling end only: whom the certificate must name. Empty: any name.
+  // "NAME,ADDRESS" accepts either.
   TlsStream(std::shared_ptr<const TlsContext> context, TlsEnd end, const std::string& host,
             std::unique_ptr<ByteStream> socket);
 

@@ -35,6 +35,26 @@ absl::StatusOr<std::vector<std::string>> NodesAt(const std::string& url, bool ip
   return std::vector(urls.begin(), urls.end());
 }
 
+// Accepts a certificate for the name that several nodes share, as well as one for the dialled
+// address. A certificate cannot list the changing addresses of pods.
+class SharedNameSecurity : public TransportSecurity {
+ public:
+  SharedNameSecurity(TransportSecurity* inner, std::string name)
+      : inner_(inner), name_(std::move(name)) {}
+
+  void Accept(ScopedFd fd, Executor* home, Done done) override {
+    inner_->Accept(std::move(fd), home, std::move(done));
+  }
+  void Dial(ScopedFd fd, const std::string& host, Duration limit, Executor* home,
+            Done done) override {
+    inner_->Dial(std::move(fd), name_ + "," + host, limit, home, std::move(done));
+  }
+
+ private:
+  TransportSecurity* const inner_;
+  const std::string name_;
+};
+
 }  // namespace
 
 SocketJoinTransport::~SocketJoinTransport() {
@@ -72,6 +92,11 @@ void SocketJoinTransport::Call(uint64_t number, const std::string& url,
     return FinishAt(number, loop_->Now());
   }
   const Duration timeout = NetworkWait(kExchangeTimeout, election_timeout_);
+  TransportSecurity* security = security_;
+  if (security != nullptr && addresses->size() > 1) {
+    exchange.security = std::make_unique<SharedNameSecurity>(security, ParseSocketUrl(url)->host);
+    security = exchange.security.get();
+  }
   exchange.answered.resize(addresses->size());
   for (const std::string& address : *addresses) {
     const size_t index = exchange.replies.size();
@@ -83,7 +108,7 @@ void SocketJoinTransport::Call(uint64_t number, const std::string& url,
                                                  .seed = number,
                                                  .ask_again = timeout,
                                                  .handshake_timeout = timeout * 3 / 4,
-                                                 .security = security_,
+                                                 .security = security,
                                                  .method = method_,
                                                  .request = exchange.request},
                                     [this, number, index](absl::StatusOr<std::string> response) {

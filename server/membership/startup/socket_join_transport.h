@@ -41,6 +41,7 @@ class SocketJoinTransport : public JoinTransport {
     PosixExecutor* resolver = nullptr;
     std::string request;
     Done done;
+    std::unique_ptr<TransportSecurity> security = {};  // of a name with several addresses
     std::vector<Reply> replies = {};
     std::vector<bool> answered = {};
     std::vector<std::unique_ptr<GuestCall>> calls = {};
