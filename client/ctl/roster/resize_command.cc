@@ -131,6 +131,11 @@ class Resizer {
     absl::StatusOr<ClusterSurvey> survey = SurveyThrough(tool_.client());
     if (!survey.ok()) return Tool::TextOf(survey.status());
     survey_ = *std::move(survey);
+    // A removed voter is missing too, unless enough remain to tolerate a restart.
+    if (survey_.voters.size() < std::min<std::size_t>({3, size_, survey_.roster.size()})) {
+      return fmt::format("the cluster has only {} of {} voters", survey_.voters.size(),
+                         survey_.roster.size());
+    }
     const std::vector<ListedVoter> leaving = Plan();
     std::vector<std::string> names;
     for (const ListedVoter& voter : survey_.voters) {

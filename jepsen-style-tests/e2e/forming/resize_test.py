@@ -29,6 +29,7 @@ class ResizeTest(unittest.TestCase):
 
             self.assertIn("Start 1 more node with --join", nodes.ctl("cluster", "resize", "3", "--remove", "n3,n4"))
             self.assertIn("timed out after 1s", nodes.ctl("cluster", "resize", "3", "--wait", "--timeout", "1s", status=1))
+            self.assertRegex(nodes.ctl("cluster", "resize", "3", "--require-healthy", "--timeout=1s", status=1), "only [12] of 3 voters")
             waiting = Started([CTL, "cluster", "resize", "3", "--wait"], nodes.ctl_environment([first]))
             self.addCleanup(waiting.close)
             waiting.expect("Waiting for voter 3 of 3")

@@ -55,9 +55,14 @@ securityContext:
 {{- end }}
 {{- end }}
 
-{{/* Not empty if image.tag names a release that lacks --require-healthy and the agent's /readyz. */}}
+{{/* Not empty if image.tag names a release that lacks --require-healthy, --bootstrap-auth and the agent's /readyz. */}}
 {{- define "conclave.hasOldImage" -}}
-{{- if regexMatch "^0\\.[1-4]\\.[0-9]" (default "" .Values.image.tag) }}true{{ end }}
+{{- if regexMatch "^v?0\\.[1-4]\\.[0-9]" (default "" .Values.image.tag) }}true{{ end }}
+{{- end }}
+
+{{/* The settings that a rolling update alone cannot change. */}}
+{{- define "conclave.layout" -}}
+{{ int .Values.size }} {{ include "conclave.tlsArgs" . | fromYamlArray | first }}
 {{- end }}
 
 {{/* The flags that secure a server. The first one identifies the kind of security. */}}

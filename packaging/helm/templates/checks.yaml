@@ -87,6 +87,9 @@
 {{- if and (or $certManager.enabled $certManager.issuerRef) (not (and .Values.tls.enabled $certManager.enabled)) }}
 {{- fail "tls.certManager has no effect unless both tls.enabled and tls.certManager.enabled are true" }}
 {{- end }}
+{{- if and $certManager.enabled (include "conclave.hasOldImage" .) }}
+{{- fail "tls.certManager needs an image of version 0.5.0 or later" }}
+{{- end }}
 
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
 {{- if not (has (include "conclave.tlsArgs" $ | fromYamlArray | first) (first .spec.template.spec.containers).args) }}

@@ -9,6 +9,7 @@ metadata:
   labels: {{- include "conclave.labels" (list $ "member") | nindent 4 }}
 data:
   size: {{ .Values.size | int | quote }}
+  layout: {{ include "conclave.layout" . | quote }}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget

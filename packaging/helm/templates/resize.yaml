@@ -31,17 +31,17 @@ spec:
         - name: resize
           {{- include "conclave.container" $ | nindent 10 }}
           {{- if $isRollback }}
-          # A rollback that keeps the number of pods needs no quorum, because it may be the repair.
-          command: [sh, -c, 'conclavectl cluster resize "$@" || [ "$DEPLOYED_SIZE" = "$1" ]', sh]
+          # A rollback that keeps the size and the kind of TLS needs no quorum, because it may be the repair.
+          command: [sh, -c, 'conclavectl cluster resize "$@" || [ "$DEPLOYED" = "{{ include "conclave.layout" $ }}" ]', sh]
           {{- else if $gitOps }}
           # Without Helm's record of the release, the Job also runs before the first installation.
-          command: [sh, -c, '[ -z "$DEPLOYED_SIZE" ] || exec conclavectl cluster resize "$@"', sh]
+          command: [sh, -c, '[ -z "$DEPLOYED" ] || exec conclavectl cluster resize "$@"', sh]
           {{- else }}
           command: [conclavectl, cluster, resize]
           {{- end }}
           env:
-            - name: DEPLOYED_SIZE
-              valueFrom: {configMapKeyRef: {name: {{ $name }}, key: size, optional: true}}
+            - name: DEPLOYED
+              valueFrom: {configMapKeyRef: {name: {{ $name }}, key: {{ $isRollback | ternary "layout" "size" }}, optional: true}}
           args:
             - {{ quote $size }}
             {{- if not (or $isRollback (include "conclave.hasOldImage" $)) }}

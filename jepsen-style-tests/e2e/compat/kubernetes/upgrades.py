@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from e2e.compat.kubernetes.image import OLD_COMMIT, OLD_VERSION, VERSION
 from e2e.compat.kubernetes.release import TIMEOUT, Release, repeating, wait
 from e2e.support import released_servers
-from e2e.support.sandbox import run
+from e2e.support.sandbox import error_of, run
 
 NEW_FLAG = "--set=extraArgs={--auto-compaction-retention=1h}"
 
@@ -78,10 +78,11 @@ def tls_after_a_trial(release: Release) -> None:
     release.upgrade("--set=tls.enabled=true", "--no-hooks", "--wait")
     assert release.expect_healthy() == before
     wait(lambda: "http:" not in release.ctl("member", "list"), "all listed URLs use TLS")
-    release.ctl("user", "add", "root:secret")
+    release.ctl("user", "add", "root", "--no-password")
     release.ctl("auth", "enable")
     release.put()
     assert "cannot disable TLS" in release.failed_upgrade("--set=tls.enabled=false")
+    assert "conclave-rollback" in error_of("helm", "-n", release.namespace, "rollback", "conclave", "1", TIMEOUT)
 
 
 def kubeadm_upgrade(release: Release) -> None:

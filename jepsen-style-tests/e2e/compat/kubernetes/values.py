@@ -19,6 +19,7 @@ REJECTED = {
     "tls.certManager.issuerRef.name=ca": "tls.certManager has no effect",
     "tls.certManager.enabled=true,tls.enabled=false": "tls.certManager has no effect",
     "networkPolicy.clients[0].ipBlock.cidr=10.0.0.0/8": "networkPolicy.enabled",
+    "tls.certManager.enabled=true,image.tag=v0.4.0": "version 0.5.0",
     "size=10": "size",
     "size=null": "size",
     "replicaCount=3": "replicaCount",
