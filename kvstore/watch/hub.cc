@@ -138,6 +138,7 @@ std::vector<Watcher*> Hub::AllWatchers() const {
 
 void Hub::Compacted(int64_t compact_revision) {
   source_.Compacted(compact_revision, OldestDeferredRevision());
+  source_.recent().ExpireBefore(source_.oldest());
   CancelOvertaken();
 }
 

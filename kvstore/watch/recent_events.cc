@@ -7,6 +7,8 @@
 
 namespace conclave::kv {
 
+constexpr int kExpiredPerAdd = 8;
+
 size_t MemoryBytes(const RevisionEvents& events) {
   size_t bytes = sizeof(SharedRevisionEvents) + sizeof(RevisionEvents);
   for (const Event& event : events.events) {
@@ -20,7 +22,9 @@ void RecentEvents::Add(SharedRevisionEvents events) {
             "revisions must be published in order and without a gap");
   bytes_ += MemoryBytes(*events);
   revisions_.push_back(std::move(events));
-  while (bytes_ > bytes_max_) {
+  for (int released = 0; !revisions_.empty(); ++released) {
+    const bool is_due = released < kExpiredPerAdd && revisions_.front()->revision < expired_before_;
+    if (!is_due && bytes_ <= bytes_max_) break;
     SIM_REACHED("watch.recent_event_forgotten");
     bytes_ -= MemoryBytes(*revisions_.front());
     revisions_.pop_front();
@@ -30,6 +34,7 @@ void RecentEvents::Add(SharedRevisionEvents events) {
 void RecentEvents::Clear() {
   revisions_.clear();
   bytes_ = 0;
+  expired_before_ = 0;
 }
 
 const RevisionEvents& RecentEvents::At(int64_t revision) const {

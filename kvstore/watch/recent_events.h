@@ -19,6 +19,9 @@ class RecentEvents {
   // Requires the revision after the one added last, unless empty. The oldest revisions leave to
   // make room; one that is too large alone leaves the ring empty.
   void Add(SharedRevisionEvents events);
+  // Lets later calls of Add release the revisions before `revision`. Releasing a full ring at once
+  // would delay writes.
+  void ExpireBefore(int64_t revision) { expired_before_ = revision; }
   void Clear();
 
   bool Holds(int64_t revision) const {
@@ -36,6 +39,7 @@ class RecentEvents {
  private:
   std::deque<SharedRevisionEvents> revisions_;
   size_t bytes_ = 0;
+  int64_t expired_before_ = 0;
   const size_t bytes_max_;
 };
 

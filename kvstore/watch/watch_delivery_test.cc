@@ -250,6 +250,20 @@ TEST_F(WatchDeliveryTest, RecentEventsSpareTheEngine) {
   EXPECT_EQ(history_.reads(), 0);
 }
 
+TEST_F(WatchDeliveryTest, RecentEventsReleaseOnlyCompactedRevisions) {
+  const SharedRevisionEvents compacted = history_.Put("a", "2");
+  const auto owners_outside_hub = compacted.use_count();
+  hub_->Publish({compacted});
+  Put("a", "3");
+  Compact(3);
+  Put("a", "4");
+  EXPECT_EQ(compacted.use_count(), owners_outside_hub);
+  Watch({.key = "a", .start_revision = 3});
+  CatchUp();
+  EXPECT_THAT(EventTexts(sink_.Take()), ElementsAre("3:a=3 4:a=4"));
+  EXPECT_EQ(history_.reads(), 0);
+}
+
 TEST_F(WatchDeliveryTest, WatchersThatStartTogetherShareTheReading) {
   for (int i = 2; i <= 7; ++i) Put("a", std::to_string(i));
   Restart({.catch_up_revisions_max = 4});
