@@ -145,8 +145,8 @@ add("restore_sources", "e2e full", "e2e.api.restore.sources_test", f"{CTL} concl
 add("restore_fencing", "e2e", "e2e.api.restore.fencing_test", f"{CTL} conclave-backup", "protoc", arguments="-k Recover")
 add_variant("restore_fencing_full", "e2e full", "restore_fencing", arguments="")
 add("forming_load", "e2e load", "e2e.forming.under_load", f"{CTL} conclave-chaos-clients")
-for topic in ("first_start", "resize"):
-    add(f"forming_{topic}", "e2e", f"e2e.forming.{topic}_test", CTL)
+add("forming_first_start", "e2e", "e2e.forming.first_start_test", CTL)
+add("forming_resize", "e2e", "e2e.forming.resize_test", f"{CTL} conclave-links libconclave_faults.so")
 add("forming_history", "e2e", "e2e.forming.history_test", f"{CTL} conclave-backup conclave-snapshot", arguments="-k Static")
 add_variant("forming_history_full", "e2e full", "forming_history", arguments="")
 add("containment", "e2e load", "e2e.faults.containment_test", f"{CTL} conclave-links libconclave_faults.so", "protoc")

@@ -13,10 +13,12 @@
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_split.h"
+#include "absl/strings/strip.h"
 #include "client/ctl/go_text.h"
 #include "client/ctl/roster/removal_plan.h"
 #include "client/ctl/roster/roster_commands.h"
 #include "client/ctl/terminal_text.h"
+#include "client/proto/diagnosis.pb.h"
 #include "client/proto/member_status.pb.h"
 #include "client/proto/roster.pb.h"
 
@@ -89,6 +91,18 @@ absl::StatusOr<ClusterSurvey> SurveyThrough(const Client& client) {
   return survey;
 }
 
+// Returns an empty string if all voters that respond are connected to each other. The survey shows
+// only the connections of one member.
+std::string FindBrokenLink(const Client& client) {
+  const auto diagnosis = CallConclave<wire::DiagnosisResponse>(client, "Diagnosis/Get");
+  if (!diagnosis.ok()) return Tool::TextOf(diagnosis.status());
+  for (const wire::DiagnosisCheck& check : diagnosis->checks()) {
+    if (check.name() != "network" || check.findings().empty()) continue;
+    return Visible(std::string(absl::StripSuffix(check.findings(0).text(), ".")));
+  }
+  return "";
+}
+
 std::string VoterLabel(const ListedVoter& voter) {
   return voter.name.empty() ? fmt::format("{:x}", voter.id) : Visible(voter.name);
 }
@@ -142,7 +156,8 @@ class Resizer {
       const bool remains = std::ranges::count(leaving, voter.id, &ListedVoter::id) == 0;
       if (remains && !survey_.healthy.contains(voter.id)) names.push_back(VoterLabel(voter));
     }
-    return names.empty() ? "" : fmt::format("{} cannot vote now", fmt::join(names, ", "));
+    if (!names.empty()) return fmt::format("{} cannot vote now", fmt::join(names, ", "));
+    return FindBrokenLink(tool_.client());
   }
 
   void CommitSize() {

@@ -4,11 +4,13 @@
 """
 
 import json
+import subprocess
 import unittest
 
-from e2e.support.ctl import Started
+from cluster import HANG_LIMIT_S, Binary, ProductionCluster, wait_until
+from e2e.support.ctl import Started, tool_environment
 from e2e.support.joining import Nodes
-from e2e.support.settings import CTL
+from e2e.support.settings import CTL, SERVER
 
 
 def cluster_status(nodes, via=()):
@@ -37,6 +39,23 @@ class ResizeTest(unittest.TestCase):
             waiting.expect("The cluster has 3 of 3 voters.")
             self.assertEqual(waiting.wait(), 0)
             self.assertEqual(len(first.roster()["voters"]), 3)
+
+    def test_require_healthy_notices_a_broken_link_between_the_other_voters(self):
+        with ProductionCluster(Binary.of(SERVER), links=True) as cluster:
+            leader = cluster.leader()
+            first, second = (voter for voter in cluster.members[:3] if voter is not leader)
+
+            def resize():
+                command = [CTL, f"--endpoints={leader.client_url}", f"--certs-dir={cluster.certs}/clients/root",
+                           "cluster", "resize", "3", "--require-healthy", "--timeout=1s"]
+                return subprocess.run(command, env=tool_environment(), text=True, capture_output=True, check=False)
+
+            cluster.faults.cut(first, second)
+            cluster.faults.reset(second)
+            wait_until(lambda: (done := resize()).returncode == 1 and "are not connected to each other" in done.stderr, HANG_LIMIT_S,
+                       "the command to name the link")
+            cluster.faults.heal()
+            wait_until(lambda: resize().returncode == 0, HANG_LIMIT_S, "the command to pass")
 
     def test_bad_arguments_change_nothing(self):
         with Nodes(3) as nodes:
