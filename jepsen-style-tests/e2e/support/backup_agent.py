@@ -15,6 +15,7 @@ from cluster import HANG_LIMIT_S, Member, wait_until
 from cluster.metrics import read_metrics
 from cluster.ports import reserve_ports
 from e2e.support.ctl import restore_flags, tool_environment
+from e2e.support.http_json import exchange
 from e2e.support.settings import CTL
 
 
@@ -100,6 +101,10 @@ class Agent:
         except ConnectionError:
             return {}
         return {series.removeprefix("conclave_backup_"): value for series, value in metrics.items()}
+
+    def is_ready(self) -> bool:
+        """Returns true if /readyz passes. The process must be listening."""
+        return exchange(http.client.HTTPConnection("127.0.0.1", self._port.number, timeout=HANG_LIMIT_S), "/readyz")[0] == 200
 
     def wait_above(self, metric: str, value: float = 0) -> None:
         """Blocks until the metric exceeds the value."""

@@ -37,9 +37,9 @@ bool AnswerRequest(MetricsConnection& connection, const Agent& agent) {
   std::string body = "ok\n";
   if (line == "GET /metrics") {
     body = MetricsPage(agent);
-  } else if (line == "GET /readyz" && agent.status().segments == 0) {
+  } else if (line == "GET /readyz" && agent.status().restorable_ms == 0) {
     status = "503 Service Unavailable";
-    body = "the agent has not uploaded to its archive yet; its log has the cause\n";
+    body = "the agent has not uploaded a restorable backup yet; its log has the cause\n";
   } else if (line != "GET /readyz" && line != "GET /livez") {
     status = "404 Not Found";
     body = "expected GET /metrics, /livez or /readyz\n";

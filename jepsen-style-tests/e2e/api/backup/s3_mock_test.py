@@ -53,6 +53,14 @@ class S3ErrorsTest(unittest.TestCase):
             self.mock.fault = lambda request: error(403, "AccessDenied") if request.command == "PUT" else None
             self.assertIn("AccessDenied", backup("run", f"--to={URL}", f"--endpoints={cluster.endpoints[0]}", status=1, environment=environment))
 
+    def test_the_agent_is_not_ready_while_the_archive_rejects_its_snapshot(self):
+        self.mock.fault = lambda request: error(413, "EntityTooLarge") if "/parts/" in request.path else None
+        with Cluster(Binary.of(SERVER)) as cluster, Agent(URL, cluster.endpoints, environment=self.mock.environment) as agent:
+            agent.wait_above("segments_total", 2)
+            self.assertFalse(agent.is_ready())
+            self.mock.fault = lambda _: None
+            wait_until(agent.is_ready, HANG_LIMIT_S, "the agent to be ready")
+
     def test_a_restore_downloads_concurrently_and_waits_out_throttling(self):
         environment = self.mock.environment
         with Cluster(Binary.of(SERVER)) as cluster, Agent(URL, cluster.endpoints, environment=environment) as agent:
