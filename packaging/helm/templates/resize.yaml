@@ -2,7 +2,8 @@
 {{- $name := include "conclave.name" . -}}
 {{- $size := int .Values.size }}
 {{- $gitOps := not (empty .Values.gitOps) }}
-{{- range $hook := $gitOps | ternary (list "pre-upgrade") (list "pre-upgrade" "pre-rollback") }}
+{{- /* `kubectl apply` would run both Jobs. `helm template` looks like an installation, so that gets one Job for both hooks. */}}
+{{- range $hook := and $gitOps .Release.IsInstall | ternary (list "pre-upgrade,pre-rollback") (list "pre-upgrade" "pre-rollback") }}
 {{- $isRollback := eq $hook "pre-rollback" }}
 ---
 # Commits the size, and removes surplus members while their pods still run. An upgrade also needs all remaining voters to be healthy.

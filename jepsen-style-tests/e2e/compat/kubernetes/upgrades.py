@@ -1,6 +1,7 @@
 """The cases of upgrades and rollbacks, of the chart and of kubeadm's static pod."""
 
 import contextlib
+import json
 import subprocess
 from collections.abc import Iterator
 
@@ -83,6 +84,21 @@ def tls_after_a_trial(release: Release) -> None:
     release.put()
     assert "cannot disable TLS" in release.failed_upgrade("--set=tls.enabled=false")
     assert "conclave-rollback" in error_of("helm", "-n", release.namespace, "rollback", "conclave", "1", TIMEOUT)
+    deployed = [entry["revision"] for entry in json.loads(release.helm("history", "conclave", "--output=json")) if entry["status"] == "deployed"]
+    release.helm("rollback", "conclave", max(deployed), TIMEOUT)
+    release.upgrade("--wait")
+    assert release.expect_healthy() == before
+
+
+def rollback_with_git_ops(release: Release) -> None:
+    """A rollback removes the surplus members first, whether its target is an upgrade or the installation."""
+    release.install("size=1", "gitOps=true")
+    for size in (2, 3):
+        release.upgrade("--wait", f"--set=size={size}")
+        release.expect_healthy(size)
+    for size in (2, 1):
+        release.helm("rollback", "conclave", size, "--wait", TIMEOUT)
+        release.expect_healthy(size)
 
 
 def kubeadm_upgrade(release: Release) -> None:
@@ -101,4 +117,5 @@ def kubeadm_upgrade(release: Release) -> None:
     release.kubectl("get", "configmap/kept")
 
 
-CASES = (kubeadm_upgrade, lock_survives_upgrade_lost_volume_and_resize, upgrade_with_a_member_down, tls_after_a_trial, rollback_without_a_quorum)
+CASES = (kubeadm_upgrade, lock_survives_upgrade_lost_volume_and_resize, upgrade_with_a_member_down, tls_after_a_trial, rollback_without_a_quorum,
+         rollback_with_git_ops)
