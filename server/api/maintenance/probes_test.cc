@@ -8,6 +8,7 @@
 #include <string>
 
 #include "fmt/format.h"
+#include "kvstore/proto/diagnosis.pb.h"
 #include "server/api/maintenance/voter_links.h"
 #include "server/api/test_api.h"
 
@@ -75,13 +76,26 @@ TEST_F(ProbesTest, VoterLinksNeedEveryLiveVoterAndAQuorum) {
     api_.Run(Seconds(2));
     return result.value().ok();
   };
+  const auto responds = [&](size_t member, const absl::StatusOr<std::string>& response) {
+    api_.member(member).peers().SetHandler(
+        PeerMethod::kVitals,
+        [response](std::string_view, PeerCalls::Answer answer) { answer(response); });
+  };
+  const auto connected_to = [&](size_t member) {
+    conclavepb::MemberVitals vitals;
+    vitals.add_connected_peers(api_.member(member).node().id().value());
+    return vitals.SerializeAsString();
+  };
+  const absl::Status silence = absl::UnavailableError("no response");
   EXPECT_TRUE(passes());
-  api_.cluster().Cut(own, other);
-  EXPECT_FALSE(passes());
-  api_.cluster().Isolate(other);
-  EXPECT_TRUE(passes());
-  api_.cluster().Isolate(own);
-  EXPECT_FALSE(passes());
+  responds(other, connected_to(api_.leader()));
+  EXPECT_FALSE(passes()) << "the other voter does not accept this member";
+  responds(other, silence);
+  EXPECT_FALSE(passes()) << "the leader is still connected to the other voter";
+  responds(api_.leader(), connected_to(own));
+  EXPECT_TRUE(passes()) << "the other voter is down";
+  responds(api_.leader(), silence);
+  EXPECT_FALSE(passes()) << "no quorum responds";
 }
 
 TEST_F(ProbesTest, WithoutALeaderAMemberLivesAndIsNotReady) {
