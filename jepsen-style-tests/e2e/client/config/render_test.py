@@ -94,12 +94,13 @@ class Files(ReaderTest):
         self.publish({"n": 1})
         render = self.start("render", "app", "--to", "out", "--template", self.tool.file("t", "{{n}}"))
         self.wait_state("applied", 1)
-        for template in ("n={{n}}", "{{#n}}", "{{zz}}", ""):
+        for rejected, template in enumerate(("n={{n}}", "{{#n}}", "{{zz}}", "")):
             self.tool.file("t", template)
             self.out.write_text("by hand")
             render.send_signal(signal.SIGHUP)
+            # The previous signal can still repair the file, so only the warning shows that this one was handled.
+            render.expect("keeping the old templates", rejected)
             self.wait_text("n=1")
-        render.expect("keeping the old templates", 3)
         self.stop(render)
 
     def test_writes_opaque_text_byte_for_byte(self):
