@@ -5,6 +5,7 @@
 
 import re
 import shutil
+import signal
 import time
 import unittest
 
@@ -22,6 +23,19 @@ def copy_data(nodes, node, to):
 def use_static_flags(voters):
     for node in voters:
         node.cluster_flags = ["--initial-cluster=" + ",".join(f"{voter.name}={voter.peer_url}" for voter in voters)]
+
+
+def rotate_addresses(moved):
+    """Stops the nodes, and gives each the peer address of the previous one."""
+    addresses = [(node.peer_address, node.listen_peer_port) for node in moved]
+    for index, node in enumerate(moved):
+        node.kill()
+        node.peer_address, node.listen_peer_port = addresses[index - 1]
+
+
+def wait_listed(nodes, moved):
+    for node in moved:
+        node.wait(lambda node=node: f"{node.name}, {node.peer_url}," in nodes.ctl("member", "list"), "its new peer URL")
 
 
 def blocked_at(node):
@@ -87,13 +101,24 @@ class IdentityTest(unittest.TestCase):
         for count in (2, 3):
             with self.subTest(count), Nodes(3) as nodes:
                 moved = nodes.form()[:count]
-                addresses = [(node.peer_address, node.listen_peer_port) for node in moved]
-                for index, node in enumerate(moved):
-                    node.kill()
-                    node.peer_address, node.listen_peer_port = addresses[index - 1]
+                rotate_addresses(moved)
                 nodes.form()
-                for node in moved:
-                    node.wait(lambda node=node: f"{node.name}, {node.peer_url}," in nodes.ctl("member", "list"), "its new peer URL")
+                wait_listed(nodes, moved)
+
+    def test_a_late_member_finds_a_leader_that_is_listed_at_a_placeholder(self):
+        with Nodes(3) as nodes:
+            late, follower, leader = nodes.form()
+            rotate_addresses(nodes.members)
+            follower.set_flag("--election-timeout", 10000)  # outlasts the pause
+            nodes.start([follower, leader])
+            nodes.ctl("move-leader", f"{leader.ids()[1]:x}")
+            leader.wait(lambda: "n2, http://127.0.0.1:1," in nodes.ctl("member", "list"), "its placeholder")
+            leader.send_signal(signal.SIGSTOP)  # so that the late member learns the placeholder first
+            late.start()
+            late.wait(lambda: "connected to member" in late.log().rpartition("starting Conclave")[2], "a connection to the follower")
+            leader.send_signal(signal.SIGCONT)
+            nodes.form()
+            wait_listed(nodes, nodes.members)
 
     def test_a_renamed_member_moves_after_the_command_that_it_names(self):
         with Nodes(4) as nodes:

@@ -13,6 +13,7 @@
 #include "raft/transport/network_wait.h"
 #include "server/config/join_flags.h"
 #include "server/config/url.h"
+#include "server/membership/placeholder_url.h"
 #include "server/stages/disk_quorum.h"
 
 namespace conclave::server {
@@ -71,9 +72,6 @@ const etcdserverpb::Member* OtherMemberAt(const std::vector<etcdserverpb::Member
   });
   return found == members.end() ? nullptr : &*found;
 }
-
-// Returns an unused URL on the host of `url`.
-std::string PlaceholderFor(const std::string& url) { return url.substr(0, url.rfind(':')) + ":1"; }
 
 }  // namespace
 
@@ -372,8 +370,6 @@ void Autopilot::LogAdvice() {
   options_.warn(advice);
 }
 
-// Peer URLs are unique in the member list. Members that have exchanged their addresses therefore
-// release the old ones first, by changing to a placeholder.
 void Autopilot::UpdateOwnUrls(const std::vector<etcdserverpb::Member>& members) {
   if (own_urls_checked_ || !node_->may_serve() || node_->role().leader == raft::kNoNode) return;
   const auto self = std::ranges::find(members, node_->id().value(), &etcdserverpb::Member::id);

@@ -13,6 +13,7 @@
 #include "raft/transport/network_wait.h"
 #include "server/bootstrap/last_members.h"
 #include "server/config/join_flags.h"
+#include "server/membership/placeholder_url.h"
 #include "server/membership/startup/start_check.h"
 
 namespace conclave::server {
@@ -178,6 +179,8 @@ void MemberLocator::Accept(raft::NodeId member, const PeerUrls& urls) {
   const UrlsByMember all = Listed();
   const auto listed = all.find(member);
   if (urls.empty() || listed == all.end() || ShareAddress(listed->second, urls)) return;
+  // A newer member list may have a placeholder, which must not exclude the real address.
+  if (IsPlaceholder(urls.front())) return;
   const Instant now = parts_.executor->Now();
   const PeerUrls before = MovedTo(member, listed->second);
   if (!before.empty() && before != urls && now - moves_[member].seen < Wait(kMoveHeldFor)) return;
