@@ -17,26 +17,24 @@ constexpr char kValueTag = WireTag(5, kLengthDelimitedWire);
 constexpr char kLeaseTag = WireTag(6, kVarintWire);
 
 // A byte for each seven bits, by a fraction that is a little more and needs no division.
-size_t VarintSize(uint64_t value) { return (std::bit_width(value | 1) * 9 + 64) / 64; }
+size_t VarintSize(uint64_t value) {
+  return value < 0x80 ? 1 : (std::bit_width(value) * 9 + 64) / 64;
+}
 
 // Tags, lengths and numbers, appended at once: a large range has millions. With the key, unless
 // that is long: to append it by itself costs more than to copy it twice.
 class Head {
  public:
-  void Varint(uint64_t value) {
+  // A tag with a length or a number.
+  void Field(char tag, uint64_t value) {
     char* at = bytes_.data() + size_;
+    *at++ = tag;
     for (; value >= 0x80; value >>= 7) *at++ = static_cast<char>(value | 0x80);
     *at++ = static_cast<char>(value);
     size_ = static_cast<size_t>(at - bytes_.data());
   }
-  void Length(char tag, size_t size) {
-    bytes_[size_++] = tag;
-    Varint(size);
-  }
   void Number(char tag, int64_t value) {
-    if (value == 0) return;
-    bytes_[size_++] = tag;
-    Varint(static_cast<uint64_t>(value));
+    if (value != 0) Field(tag, static_cast<uint64_t>(value));
   }
   // False if there is no room for it.
   bool Take(std::string_view bytes) {
@@ -59,7 +57,7 @@ class Head {
 
 // The message, after what `head` has already.
 void AppendFields(Head& head, std::string_view key, const RecordView& record, std::string& out) {
-  if (!key.empty()) head.Length(kKeyTag, key.size());
+  if (!key.empty()) head.Field(kKeyTag, key.size());
   if (!head.Take(key)) {
     head.AppendTo(out);
     out.append(key);
@@ -67,7 +65,7 @@ void AppendFields(Head& head, std::string_view key, const RecordView& record, st
   head.Number(kCreateRevisionTag, record.create_revision);
   head.Number(kModRevisionTag, record.mod.main);
   head.Number(kVersionTag, record.version);
-  if (!record.value.empty()) head.Length(kValueTag, record.value.size());
+  if (!record.value.empty()) head.Field(kValueTag, record.value.size());
   head.AppendTo(out);
   out.append(record.value);
   if (record.lease == 0) return;
@@ -81,7 +79,7 @@ void AppendVarint(uint64_t value, std::string& out) { PutVarint(out, value); }
 
 [[gnu::flatten]] void AppendResponseHeader(const ResponseHeaderFields& header, std::string& out) {
   Head head;
-  head.Length(WireTag(1, kLengthDelimitedWire), 0);
+  head.Field(WireTag(1, kLengthDelimitedWire), 0);
   head.Number(WireTag(1, kVarintWire), static_cast<int64_t>(header.cluster_id));
   head.Number(WireTag(2, kVarintWire), static_cast<int64_t>(header.member_id));
   head.Number(WireTag(3, kVarintWire), header.revision);
@@ -129,7 +127,7 @@ void AppendKeyValue(std::string_view key, const RecordView& record, std::string&
 [[gnu::flatten]] void AppendKeyValueField(char tag, std::string_view key, const RecordView& record,
                                           std::string& out) {
   Head head;
-  head.Length(tag, KeyValueSize(key, record));
+  head.Field(tag, KeyValueSize(key, record));
   AppendFields(head, key, record, out);
 }
 

@@ -52,7 +52,7 @@ class Source {
     }
   }
   template <bool kForward>
-  void Advance() {
+  [[gnu::always_inline]] void Advance() {
     if (run_ == nullptr) {
       kForward ? below_->Next() : below_->Prev();
       LoadBelow();

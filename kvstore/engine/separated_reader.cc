@@ -19,7 +19,7 @@ struct SeparatedReader::Sources {
   std::shared_ptr<const ValueFileList> files;
 };
 
-class SeparatedReader::RestoringIterator : public Iterator {
+class SeparatedReader::RestoringIterator final : public Iterator {
  public:
   RestoringIterator(const SeparatedReader* reader, Sources sources,
                     std::unique_ptr<Iterator> stored)

@@ -23,7 +23,8 @@ void AppendState(const RecordView& record, std::string& out) {
   PutNumber(out, record.lease);
 }
 
-void ReadState(ByteReader& in, RecordView& record) {
+// Clang's `flatten` inlines only direct calls, and a range reads this for each key.
+[[gnu::always_inline]] inline void ReadState(ByteReader& in, RecordView& record) {
   record.create_revision = Number(in);
   record.version = Number(in);
   record.lease = Number(in);

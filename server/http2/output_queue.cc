@@ -1,5 +1,7 @@
 #include "server/http2/output_queue.h"
 
+#include <algorithm>
+#include <array>
 #include <cstdint>
 #include <utility>
 
@@ -40,7 +42,7 @@ void OutputQueue::Unshare() {
   if (shared_ != nullptr) buffer_.append(*std::exchange(shared_, nullptr));
 }
 
-std::string& OutputQueue::Back() {
+[[gnu::flatten]] std::string& OutputQueue::Back() {
   Unshare();
   // Appending to a large part would double its memory.
   if (!parts_.empty() && parts_.back().size() >= kLargePartBytes) parts_.emplace_back();
@@ -52,37 +54,34 @@ std::string& OutputQueue::Back() {
   return buffer_;
 }
 
-template <typename Writer>
-size_t OutputQueue::AppendFramed(Writer write) {
+[[gnu::flatten]] std::string& OutputQueue::BackWithPrefix(size_t size) {
   std::string& to = Back();
-  const size_t offset = to.size();
-  to.append(kMessagePrefixBytes, '\0');
-  write(to);
-  const size_t size = to.size() - offset - kMessagePrefixBytes;
-  WritePrefix(size, to.data() + offset);
-  size_ += to.size() - offset;
-  return size;
+  std::array<char, kMessagePrefixBytes> prefix{};
+  WritePrefix(size, prefix.data());
+  size_ += prefix.size();
+  return to.append(prefix.data(), prefix.size());
 }
 
 size_t OutputQueue::Append(const google::protobuf::MessageLite& message) {
-  // Fails above 2 GiB only, which no response may reach.
-  return AppendFramed([&](std::string& to) { CHECK(message.AppendToString(&to)); });
-}
-
-[[gnu::flatten]] size_t OutputQueue::Append(std::string_view message) {
-  return AppendFramed([&](std::string& to) { to.append(message); });
+  std::string& to = BackWithPrefix(0);
+  const size_t offset = to.size();
+  CHECK(message.AppendToString(&to));  // fails above 2 GiB only, which no response may reach
+  const size_t size = to.size() - offset;
+  WritePrefix(size, to.data() + offset - kMessagePrefixBytes);
+  size_ += size;
+  return size;
 }
 
 [[gnu::flatten]] size_t OutputQueue::Append(std::string_view head, std::string_view tail) {
-  return AppendFramed([&](std::string& to) { to.append(head).append(tail); });
+  // A busy stream would otherwise copy each burst several times as its buffer grows again.
+  if (freed_bytes_ > 0) buffer_.reserve(std::exchange(freed_bytes_, 0));
+  const size_t size = head.size() + tail.size();
+  BackWithPrefix(size).append(head).append(tail);
+  size_ += size;
+  return size;
 }
 
-void OutputQueue::AppendPrefix(size_t size) {
-  std::string& to = Back();
-  to.append(kMessagePrefixBytes, '\0');
-  WritePrefix(size, to.data() + to.size() - kMessagePrefixBytes);
-  size_ += kMessagePrefixBytes;
-}
+void OutputQueue::AppendPrefix(size_t size) { BackWithPrefix(size); }
 
 void OutputQueue::AppendPart(std::string part) {
   const bool first = size_ == 0;
@@ -116,7 +115,10 @@ void OutputQueue::Take(size_t size) {
     parts_.erase(parts_.begin());
   }
   if (size_ > 0) return;
-  if (buffer_.capacity() > kEmptyCapacityMax) std::string().swap(buffer_);
+  if (buffer_.capacity() > kEmptyCapacityMax) {
+    freed_bytes_ = std::min(buffer_.size(), kLargePartBytes);
+    std::string().swap(buffer_);
+  }
   buffer_.clear();
   taken_ = 0;
 }

@@ -20,8 +20,7 @@ class OutputQueue {
 
   // Each returns the size of the message without its prefix, in bytes.
   size_t Append(const google::protobuf::MessageLite& message);
-  size_t Append(std::string_view message);
-  size_t Append(std::string_view head, std::string_view tail);
+  size_t Append(std::string_view head, std::string_view tail = {});
   // A message of `size` bytes, whose bytes follow as parts.
   void AppendPrefix(size_t size);
   void AppendPart(std::string part);
@@ -40,9 +39,8 @@ class OutputQueue {
   void Unshare();
   // What is to be appended goes here.
   std::string& Back();
-  // Appends a message that `write` writes to the string it gets; returns its size.
-  template <typename Writer>
-  size_t AppendFramed(Writer write);
+  // Appends the prefix of a message of `size` bytes, and returns where the message goes.
+  std::string& BackWithPrefix(size_t size);
 
   std::string buffer_;
   // The last part, until it is needed. A watch event is queued for all its streams before any is
@@ -51,6 +49,7 @@ class OutputQueue {
   std::vector<std::string> parts_;  // after the buffer, which each becomes in its turn
   size_t taken_ = 0;                // of the buffer
   size_t size_ = 0;                 // of all that is left
+  size_t freed_bytes_ = 0;          // what the buffer held when it was freed, up to a limit
 };
 
 }  // namespace conclave::server

@@ -103,6 +103,22 @@ TEST(OutputQueue, ReleasesItsBufferEmptyWithItsCapacity) {
   EXPECT_GE(buffer.capacity(), 1000u);
 }
 
+TEST(OutputQueue, ReservesThePreviousBurstOnlyWhileAMessageIsQueued) {
+  const auto capacity_after = [](std::initializer_list<size_t> sent, bool another_queued) {
+    OutputQueue queue("");
+    for (const size_t size : sent) {
+      queue.Append(std::string(size, 'x'));
+      queue.Take(queue.size());
+    }
+    if (another_queued) queue.Append("x");
+    return queue.Release().capacity();
+  };
+  EXPECT_GE(capacity_after({20'000}, true), 20'000U);
+  EXPECT_LT(capacity_after({20'000}, false), 100U);
+  EXPECT_LT(capacity_after({20'000, 1}, true), 100U);
+  EXPECT_LE(capacity_after({1'000'000}, true), 64U << 10);
+}
+
 TEST(OutputQueue, KeepsTheOrderOfPartsThatOtherQueuesShare) {
   Random random(1);
   std::array<OutputQueue, 2> queues{OutputQueue(""), OutputQueue("")};
