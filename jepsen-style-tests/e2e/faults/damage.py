@@ -1,4 +1,4 @@
-"""Flips bytes in the tables of a member that runs, under load: it must end, and come back with its state made anew.
+"""Overwrites the tables of a member that runs, under load: it must end, and come back with its state made anew.
 
 Of three members one loses its tables in each of --rounds rounds, the leader and a follower in turn. A member whose
 write needs a damaged block exits, and says why. Started again it must fetch the state of another member, answer a
@@ -42,14 +42,13 @@ def tables(member: Member) -> list[str]:
 
 
 def spoil(path: str) -> None:
-    """Turns over every 256th byte of a table but its footer, which is read when it is opened."""
+    """Overwrites a table except its footer, which is read when it is opened.
+
+    A member would repair scattered errors in place, from its peers' values, and might never exit.
+    """
     try:
         with open(path, "r+b", buffering=0) as table:
-            for at in range(0, os.fstat(table.fileno()).st_size - FOOTER_BYTES, 256):
-                byte = os.pread(table.fileno(), 1, at)
-                if not byte:
-                    break  # compacted away meanwhile: its space goes part by part
-                os.pwrite(table.fileno(), bytes([byte[0] ^ 0xff]), at)
+            table.write(b"\xaa" * (os.fstat(table.fileno()).st_size - FOOTER_BYTES))
     except FileNotFoundError:
         pass  # compacted away meanwhile
 
