@@ -2,8 +2,9 @@
 {{- $name := include "conclave.name" . -}}
 {{- $size := int .Values.size }}
 {{- $gitOps := not (empty .Values.gitOps) }}
-{{- /* `kubectl apply` would run both Jobs. `helm template` looks like an installation, so that gets one Job for both hooks. */}}
-{{- range $hook := and $gitOps .Release.IsInstall | ternary (list "pre-upgrade,pre-rollback") (list "pre-upgrade" "pre-rollback") }}
+{{- /* `kubectl apply` would run both Jobs. `helm template` looks like an installation, but its lookups return nothing. */}}
+{{- $isTemplate := and $gitOps .Release.IsInstall (empty (lookup "v1" "Secret" .Release.Namespace "")) }}
+{{- range $hook := $isTemplate | ternary (list "pre-upgrade") (list "pre-upgrade" "pre-rollback") }}
 {{- $isRollback := eq $hook "pre-rollback" }}
 ---
 # Commits the size, and removes surplus members while their pods still run. An upgrade also needs all remaining voters to be healthy.

@@ -60,13 +60,18 @@ def upgrade_with_a_member_down(release: Release) -> None:
     assert [release.pod(1), release.pod(2)] == others
 
 
-def rollback_without_a_quorum(release: Release) -> None:
-    release.install("size=1")
+def break_and_roll_back(release: Release) -> None:
+    """Stops the only member with an upgrade, and repairs it with a rollback to the installation."""
     before = release.expect_healthy(1)
     release.upgrade("--set=extraArgs={--no-such-flag}")
     wait(lambda: release.pod(0).restarts, "the only member exits")
     release.helm("rollback", "conclave", "1", "--wait", TIMEOUT)
     assert release.expect_healthy(1) == before
+
+
+def rollback_without_a_quorum(release: Release) -> None:
+    release.install("size=1")
+    break_and_roll_back(release)
 
 
 def tls_after_a_trial(release: Release) -> None:
@@ -91,7 +96,7 @@ def tls_after_a_trial(release: Release) -> None:
 
 
 def rollback_with_git_ops(release: Release) -> None:
-    """A rollback removes the surplus members first, whether its target is an upgrade or the installation."""
+    """A rollback removes the surplus members first, whether its target is an upgrade or the installation. It needs no healthy voter."""
     release.install("size=1", "gitOps=true")
     for size in (2, 3):
         release.upgrade("--wait", f"--set=size={size}")
@@ -99,6 +104,7 @@ def rollback_with_git_ops(release: Release) -> None:
     for size in (2, 1):
         release.helm("rollback", "conclave", size, "--wait", TIMEOUT)
         release.expect_healthy(size)
+    break_and_roll_back(release)
 
 
 def kubeadm_upgrade(release: Release) -> None:
