@@ -320,7 +320,7 @@ constexpr Story kStories[] = {
      "a candidate leads once the key before its own is gone, whatever became of its own",
      "lock-rules"},
     {kSessionNotLookedAt, "a candidate is told that it leads though its session may have ended",
-     "lock-rules"},
+     "unit test: jepsen-style-tests/simulator/tests/recipes_seeded_bugs_test.cc"},
     {kDeadLeaderObserved, "an observer goes on naming a leader whose key is gone",
      "unit test: jepsen-style-tests/simulator/tests/recipes_seeded_bugs_test.cc"},
     {kReleaseNotRepeated, "a release whose answer is lost is not sent again",

@@ -29,6 +29,26 @@ class RecipesSeededBugsTest : public ElectionTest {
     return ended && believes;
   }
 
+  // The response that grants the leadership arrives while the process sleeps past its lease.
+  bool LeadsAfterSleep() {
+    const conclave::Client g = client("g");
+    const absl::StatusOr<Session> session = Await(g.OpenSession({.ttl = std::chrono::seconds(2)}));
+    EXPECT_TRUE(session.ok()) << session.status();
+    for (size_t i = 0; i < world().size(); ++i) {
+      world().network().Clog(world().member(i).end(), process("g").end(),
+                             world().scheduler().Now() + Milliseconds(400));
+    }
+    Waiting<Hold> leader(conclave::Election(g, kName, {.session = *session}).Campaign());
+    Run(Milliseconds(300));
+    process("g").Pause();
+    EXPECT_EQ(Keys().size(), 1U);
+    Run(Seconds(4));
+    EXPECT_EQ(Keys().size(), 0U);
+    process("g").Resume();
+    EXPECT_TRUE(RunUntil([&] { return leader.done(); }));
+    return leader.result().ok();
+  }
+
   // Keys that are left long after a release that nobody could answer.
   size_t KeysAfterLostRelease() {
     const conclave::Client a = client("a");
@@ -76,6 +96,12 @@ TEST_F(RecipesSeededBugsTest, HorizonFromAnswer) {
   EXPECT_FALSE(BelievesAfterTheEnd());
   const WithSeededBug bug(SeededBug::kHorizonFromAnswer);
   EXPECT_TRUE(BelievesAfterTheEnd());
+}
+
+TEST_F(RecipesSeededBugsTest, SessionNotLookedAt) {
+  EXPECT_FALSE(LeadsAfterSleep());
+  const WithSeededBug bug(SeededBug::kSessionNotLookedAt);
+  EXPECT_TRUE(LeadsAfterSleep());
 }
 
 TEST_F(RecipesSeededBugsTest, ReleaseNotRepeated) {
