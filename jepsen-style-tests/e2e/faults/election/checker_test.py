@@ -36,6 +36,13 @@ class CheckerTest(unittest.TestCase):
         self.assertEqual(problems([*BEFORE_PAUSE, "stops 2 5400000"], EARLY, fault="step-down"), {})
         self.assertEqual(problems([*BEFORE_PAUSE, "stops 2 5600000"], EARLY, fault="step-down"), {EXCLUSIVE: "FAIL"})
 
+    def test_a_running_leader_counts_up_to_its_last_line(self):
+        for old, verdict in ((BEFORE_PAUSE, "PASS"), ([*BEFORE_PAUSE, "wrote 2 5600000"], "FAIL"), (OLD, "FAIL")):
+            history = History()
+            history.add_running_process("C", old, 0)
+            history.add_running_process("Python", EARLY, 0)
+            self.assertEqual(check(history, [])[EXCLUSIVE].verdict, verdict)
+
     def test_a_deposed_leader_must_not_get_a_new_deadline(self):
         self.assertEqual(problems([*BEFORE_PAUSE, "holds 2 8000000 1000", "failed 2 8000000"]), {EXCLUSIVE: "FAIL"})
 

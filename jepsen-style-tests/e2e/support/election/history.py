@@ -76,6 +76,11 @@ class History:
                 self.attempts.append(Attempt(int(token), now_s, f"{token} {now_us}", {"wrote": True, "failed": False}[event]))
         self.terms.sort(key=lambda one: one.from_s)
 
+    def add_running_process(self, language: str, lines: Sequence[str], origin_s: float) -> None:
+        """Adds the output so far. The process may have stopped its work right after its last line, so a term ends there."""
+        if lines:
+            self.add_process(language, lines, origin_s, int(lines[-1].split()[2]) / 1e6 - origin_s)
+
     def successor(self, token: int) -> Term | None:
         """Returns the first term with a higher token."""
         return next((term for term in self.terms if term.token > token), None)

@@ -70,5 +70,5 @@ class Elections(User):
     def _history(self) -> History:
         history = History()
         for program in self.programs:
-            history.add_process(program.name, (text for _, text in program.lines), self._origin_s)
+            history.add_running_process(program.name, [text for _, text in program.lines], self._origin_s)
         return history
