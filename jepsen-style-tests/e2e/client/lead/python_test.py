@@ -21,7 +21,8 @@ sys.path.insert(0, f"{REPOSITORY}/client/python")
 import conclave  # noqa: E402
 
 FORKS = f"""
-import concurrent.futures, conclave, os, sys
+import concurrent.futures, conclave, os, sys, warnings
+warnings.filterwarnings("ignore", "This process .* is multi-threaded")  # Python 3.12 and later say so at each fork
 candidate = conclave.lead(sys.argv[1], ttl={LONG_TTL_S}, grace={LONG_TTL_S})
 terms, pool = [], concurrent.futures.ThreadPoolExecutor()
 candidate.start(lambda lead: (terms.append(lead), print("leads"), lead.wait(), pool.submit(print, "finished").result()))
