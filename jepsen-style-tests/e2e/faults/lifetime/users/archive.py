@@ -1,6 +1,7 @@
 """The backup agent, which takes snapshots and prunes its archive many times in a run."""
 
 import contextlib
+import pathlib
 import time
 from collections.abc import Mapping, Sequence
 
@@ -15,7 +16,7 @@ class Archive(User):
     def __init__(self, admin: Admin):
         super().__init__(admin)
         self._running = contextlib.ExitStack()
-        self._verified: Outcome = outcome((), 0, "verifications")
+        self._verified: Outcome = outcome((), 0, "timelines")
 
     def start(self) -> None:
         """Starts the agent of the installed release."""
@@ -42,8 +43,11 @@ class Archive(User):
         assert self._agent.process.poll() is None, f"the backup agent has exited: {self._agent.log()[-1500:]}"
 
     def verify(self) -> None:
-        done = self.admin.run("backup", "verify", self.admin.archive)
-        self._verified = outcome([(self.clock(), line) for line in done.output.splitlines()] if done.status else (), 1, "verifications")
+        """Verifies one timeline at a time. Each restore adds one, so the whole archive of a long run could exceed the hang limit."""
+        timelines = sorted(path.name for path in pathlib.Path(self.admin.archive).glob("timeline-*"))
+        results = [self.admin.run("backup", "verify", self.admin.archive, f"--timeline={name}") for name in timelines]
+        problems = [(self.clock(), line) for done in results if done.status for line in done.output.splitlines()]
+        self._verified = outcome(problems, len(results), "timelines")
 
     def check(self, rollbacks: Sequence[Rollback]) -> Mapping[str, Outcome]:
         return {"backup: the archive passes `backup verify`": self._verified}
