@@ -399,7 +399,7 @@ TEST_F(RaftNodeTest, SavesWhenTheLogHasGrownInProportionToTheState) {
 
 TEST_F(RaftNodeTest, LeavesExceptionsAndSignalsToTheProgram) {
   StartCluster(1);
-  EXPECT_THROW(node(1).Read([] { std::string().at(1); }).IgnoreError(), std::out_of_range);
+  EXPECT_THROW(node(1).Read([] { (void)std::string().at(1); }).IgnoreError(), std::out_of_range);
   Append(1, 1);
   int threads = 0;
   for (const auto& task : std::filesystem::directory_iterator("/proc/self/task")) {
