@@ -11,8 +11,10 @@ import contextlib
 import ctypes
 import json
 import os
+import shutil
 import signal
 import socket
+import subprocess
 import sys
 import time
 
@@ -74,7 +76,6 @@ def main(channel: socket.socket) -> None:
     if ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) != 0:
         sys.exit("cannot become a subreaper")
     command, environment = json.load(sys.stdin)
-    channel.set_inheritable(False)
     first = 0
 
     def reap(*_: object) -> None:
@@ -90,11 +91,12 @@ def main(channel: socket.socket) -> None:
     try:
         while outputs := socket.recv_fds(channel, 1, 2)[1]:
             signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGCHLD])
-            first = os.posix_spawnp(
-                command[0], command, environment, setsid=True, setsigmask=(), setsigdef=(signal.SIGPIPE, signal.SIGXFSZ),
-                file_actions=[(os.POSIX_SPAWN_OPEN, 0, os.devnull, os.O_RDONLY, 0),
-                              *((os.POSIX_SPAWN_DUP2, output, number) for number, output in enumerate(outputs, 1)),
-                              *((os.POSIX_SPAWN_CLOSE, output) for output in outputs)])
+            # Not posix_spawn, with which conda-forge's Python cannot start a session.
+            child = subprocess.Popen(
+                command, executable=shutil.which(command[0]), env=environment, stdin=subprocess.DEVNULL, stdout=outputs[0], stderr=outputs[1],
+                start_new_session=True, preexec_fn=lambda: signal.pthread_sigmask(signal.SIG_SETMASK, []))
+            child.returncode = 0  # so that only `reap` waits for it
+            first = child.pid
             channel.send(b"%d" % first)
             signal.pthread_sigmask(signal.SIG_UNBLOCK, [signal.SIGCHLD])
             for output in outputs:

@@ -9,6 +9,7 @@ import fcntl
 import os
 import pathlib
 import re
+import signal
 import sys
 import tempfile
 import time
@@ -83,6 +84,15 @@ class ProcessesTest(unittest.TestCase):
         self.start()
         self.stack.close()
         self.assertFalse(self.is_daemon_alive())
+
+    def test_a_copy_that_signals_its_session_can_restart(self):
+        folder = self.enterContext(tempfile.TemporaryDirectory())
+        specs, _ = scenario.parse({"w": {"command": ["sh", "-c", "kill -TERM -$(cut -d ' ' -f 6 /proc/$$/stat)"]}}, [], folder)
+        copy = self.stack.enter_context(contextlib.closing(Machine("w", specs[0], self.places, {}, folder, time.monotonic)))
+        for _ in range(2):
+            copy.start()
+            wait_until(lambda: not copy.is_running(), HANG_LIMIT_S, "the copy to exit")
+        self.assertEqual([life.status for life in copy.lives], [-signal.SIGTERM] * 2)
 
     def test_a_placeholder_without_a_copy_is_refused(self):
         with self.assertRaisesRegex(scenario.ScenarioError, "{port:api}"):
