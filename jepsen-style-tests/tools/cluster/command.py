@@ -2,6 +2,7 @@
 
 import argparse
 import contextlib
+import ctypes
 import json
 import os
 import re
@@ -26,6 +27,7 @@ from cluster.waiting import HANG_LIMIT_S, wait_until
 NAME = "conclave-cluster"
 MEMBERS_MAX = 9
 CHILD_ENDS_WITHIN_S = 10
+SYS_PIDFD_OPEN = 434  # on both x86-64 and arm64
 # What `env` and others end with when it is not the command that failed.
 FAILED_ITSELF, NOT_EXECUTABLE, NOT_FOUND = 125, 126, 127
 
@@ -83,10 +85,18 @@ def _run(options: argparse.Namespace) -> int:
             print(f"{NAME}: {command[0]}: {failure.strerror}", file=sys.stderr)
             return NOT_FOUND if isinstance(failure, FileNotFoundError) else NOT_EXECUTABLE
         _pass_on_signals(child)
-        server.call_when_ready(os.pidfd_open(child.pid), server.end)
+        server.call_when_ready(_pidfd_open(child.pid), server.end)
         server.run()
         status = child.wait()
     return status if status >= 0 else 128 - status
+
+
+def _pidfd_open(pid: int) -> int:
+    """Replaces `os.pidfd_open`, which conda-forge's Python lacks."""
+    descriptor: int = ctypes.CDLL(None, use_errno=True).syscall(SYS_PIDFD_OPEN, pid, 0)
+    if descriptor < 0:
+        raise OSError(f"cannot wait for the command: pidfd_open: {os.strerror(ctypes.get_errno())}")
+    return descriptor
 
 
 def _pass_on_signals(child: subprocess.Popen[bytes]) -> None:
@@ -307,6 +317,8 @@ def main(arguments: Sequence[str]) -> int:
     options = _parser().parse_args(arguments)
     # Programs of one cluster may start another one, which must not end with the first by that name.
     os.environ.pop(VARIABLE, None)
+    # If the parent ignores SIGCHLD, the kernel would discard every exit status.
+    signal.signal(signal.SIGCHLD, signal.SIG_DFL)
     try:
         status: int = options.act(options)
         return status

@@ -135,6 +135,10 @@ class CommandTest(unittest.TestCase):
         self.assertIn("unknown member 'm7': expected m0, leader or follower", said)
         self.assertEqual(tool.returncode, 7, said)
 
+    def test_run_has_the_exit_status_under_a_parent_that_ignores_sigchld(self) -> None:
+        command = ["env", "--ignore-signal=CHLD", COMMAND, "run", "--server", SERVER, "--members=1", "--", "sh", "-c", "exit 5"]
+        self.assertEqual(subprocess.run(command, timeout=HANG_LIMIT_S, check=False).returncode, 5)
+
     def test_zookeeper_gives_each_member_a_listener(self) -> None:
         command = [COMMAND, "run", "--server", SERVER, "--zookeeper", "--", "sh", "-c", "echo $CONCLAVE_ZOOKEEPER; cat"]
         with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as tool:
