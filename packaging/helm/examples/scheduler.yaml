@@ -15,7 +15,7 @@ spec:
       securityContext: {runAsNonRoot: true, runAsUser: 10001, fsGroup: 10001, seccompProfile: {type: RuntimeDefault}}
       containers:
         - name: scheduler
-          image: &image registry.example/conclave:0.5.0
+          image: &image registry.example/conclave:0.6.0
           # As the first process, conclavectl cannot die without the rest of the container.
           command: [conclavectl, elect, run, --fast-failover, scheduler, --]
           args: [sh, -c, 'echo "$HOSTNAME leads"; exec sleep infinity']
