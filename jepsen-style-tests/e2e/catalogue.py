@@ -324,6 +324,8 @@ add_variant("ranges_timing", "e2e timing", "ranges", arguments="")
 add("failover_timing", "e2e timing", "benchmarks.failover", f"{CTL} conclave-candidate", "cc", arguments="--server {bin}/conclave --ttl-trials 0")
 add("container_failover_timing", "e2e slow timing", "benchmarks.container_failover", f"{CTL} conclave-candidate", "cc unshare",
     arguments="--server {bin}/conclave")
+for scenario in ("live_values", "saturated_leases"):
+    add(scenario, "e2e slow timing", f"benchmarks.scale.{scenario}", BENCH, "protoc", arguments="--server {bin}/conclave --bench {bin}/conclave-bench")
 add("disk_remedy", "e2e timing", "e2e.faults.disk.remedy_test", CTL, "protoc")
 add("disk", "e2e timing", "e2e.faults.disk.scenario", "conclave conclave-crash-load", "protoc",
     arguments="--seed 1 --load {bin}/conclave-crash-load")

@@ -1,1 +1,1 @@
-"""Large stores, constant churn and many watchers on a real member. The programs are `one_member.py`, `live_values.py` and `saturated_leases.py`."""
+"""Scenarios that check the bounds of large values on real members: `live_values.py` and `saturated_leases.py`."""

@@ -8,22 +8,27 @@ the restart it reads and checks every value. The disk needs room for more than t
 
 import argparse
 import random
+import shutil
 import subprocess
 import sys
+import tempfile
 import time
 
 from benchmarks.compaction import Compactor, current_revision
 from benchmarks.scale.figures import Figure
-from benchmarks.scale.one_member import MIB, Bench, Repeated, add_common, add_number, disk_bytes, restart_s, run_row
+from benchmarks.scale.one_member import Bench, Repeated, add_common, add_number, disk_bytes, restart_s, run_row
 from benchmarks.sized import KEY_BYTES, SERVER_FLAGS, Dataset, compaction_period_s
 from cluster import Binary, Cluster, Member
+from e2e import SKIPPED
 from e2e.support import rpc
+from e2e.support.memory import MIB
 
 SAMPLE_EVERY_S = 0.5
 PRINT_EVERY_SAMPLES = 20
 SETTLED_AFTER_S = 10
 LOAD_BEFORE_KILL_S = 2
 TRACKED_KEYS = 50
+DISK_FACTOR = 2.5  # free space that a run needs, as a multiple of the live bytes
 
 
 def peak_memory_mib(member: Member) -> float:
@@ -138,8 +143,7 @@ def measure(options: argparse.Namespace) -> list[Figure]:
         return figures + scenario.crash() + scenario.verify() + scenario.settle()
 
 
-def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+def add_options(parser: argparse.ArgumentParser) -> None:
     add_common(parser)
     add_number(parser, "--live-mib", 8192, "total size of the live values")
     add_number(parser, "--value-size", 4096, "bytes of a value")
@@ -149,9 +153,17 @@ def main() -> int:
     add_number(parser, "--rss-max", 500.0, "bound on peak memory, in MiB")
     add_number(parser, "--after-restart-within", 2.0, "bound on the seconds from kill -9 to the first get")
     add_number(parser, "--space-factor", 2.0, "bound on the data directory, as a multiple of the live and retained bytes")
-    parser.set_defaults(name="live-values", row=measure)
-    return run_row(parser.parse_args())
+
+
+def main(options: argparse.Namespace) -> int:
+    needed = DISK_FACTOR * options.live_mib * MIB
+    if shutil.disk_usage(folder := options.directory or tempfile.gettempdir()).free < needed:
+        print(f"SKIPPED: live_values: {folder} needs {needed / MIB:,.0f} MiB of free space; name another folder with --directory")
+        return SKIPPED
+    return run_row("live-values", measure, options)
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    command_line = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    add_options(command_line)
+    sys.exit(main(command_line.parse_args()))

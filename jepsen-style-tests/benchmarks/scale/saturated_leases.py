@@ -123,17 +123,20 @@ def measure(options: argparse.Namespace) -> list[Figure]:
             Figure("leader changes", changes, "changes", at_most=0)]
 
 
-def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+def add_options(parser: argparse.ArgumentParser) -> None:
     add_common(parser)
     add_number(parser, "--seconds", 120.0, "duration of the puts, after all keys are loaded")
     add_number(parser, "--keys", 20_000, "number of keys that are overwritten")
     add_number(parser, "--value-size", 32 * 1024, "bytes of a value")
     add_number(parser, "--outstanding", 64, "puts in flight")
     add_number(parser, "--leases", 10, "leases that are renewed through each member")
-    parser.set_defaults(name="saturated-leases", row=measure)
-    return run_row(parser.parse_args())
+
+
+def main(options: argparse.Namespace) -> int:
+    return run_row("saturated-leases", measure, options)
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    command_line = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    add_options(command_line)
+    sys.exit(main(command_line.parse_args()))

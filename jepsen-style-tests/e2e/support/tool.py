@@ -6,7 +6,6 @@ import re
 import signal
 import subprocess
 import time
-from collections.abc import Callable
 from typing import Any
 
 from cluster import HANG_LIMIT_S, Cluster, ProductionCluster
@@ -54,8 +53,7 @@ def read_until(process: subprocess.Popen, pattern: str) -> str:
     return line
 
 
-def many_readers(tool: Tool, program: str, count: int, changes: int, pause_s: float,
-                 while_open: Callable[[], None] = lambda: None) -> None:
+def many_readers(tool: Tool, program: str, count: int, changes: int, pause_s: float) -> None:
     """One change reaches all readers."""
     tool.run("config", "publish", tool.file("many.json", {"number": 0}))
     with subprocess.Popen(["prlimit", f"--nofile={count + 1024}:", program, tool.endpoints, "many", str(count)], text=True,
@@ -70,7 +68,6 @@ def many_readers(tool: Tool, program: str, count: int, changes: int, pause_s: fl
             took.append(int(readers_ms))
             plain.append(int(watchers_ms))
             time.sleep(pause_s)  # separates the measurements
-        while_open()
         readers.stdin.close()
     assert min(took + plain) >= 0, (took, plain)
     print(f"a change reaches {count} readers in {sorted(took)} ms, and as many plain watchers in {sorted(plain)} ms", flush=True)

@@ -5,7 +5,6 @@ import { base64, faults, firstView, newCluster, openBrowser, openPage, order, po
 import { changesConfigurations } from "./config";
 import { masksSecrets } from "./config_secrets";
 import { fill, press, retried, screenshot, see } from "./doing";
-import { takeFigures } from "./figures";
 import * as tasks from "./tasks";
 import { checkUnits } from "./units";
 
@@ -246,9 +245,7 @@ async function main(): Promise<void> {
   checkUnits();
   const browser = await openBrowser();
   try {
-    if (settings.task !== "figures") return await runTasks(browser);
-    await newCluster({ size: 1, links: false });
-    await takeFigures(browser);
+    await runTasks(browser);
   } finally {
     await browser.close();
   }

@@ -1,7 +1,6 @@
 """Whether people can do their work with the web console: Chromium does it, with a real cluster.
 
     python3 -m e2e console [--screenshots docs/guides/console]
-    python3 -m e2e console --task figures     what it costs with a million keys, in five minutes
 
 Beside the server it needs conclavectl, conclave-snapshot, nginx, and the example `limits`, which reads a configuration. It also checks the console's
 types, and that the files which the server carries are those that its sources give. Ends with status 77 where Node.js, npm, its
@@ -118,7 +117,6 @@ def add_options(parser: argparse.ArgumentParser) -> None:
 
 
 def main(options: argparse.Namespace) -> int:
-    measures = options.task == "figures"
     signal.alarm(1100)  # a hang limit for all tasks together, below that of ctest
     install_packages()
     node("node_modules/typescript/bin/tsc")
@@ -133,6 +131,6 @@ def main(options: argparse.Namespace) -> int:
         "task": options.task,
         "site": os.path.join(SOURCES, "site") if options.from_disk else "",
     })
-    if status == 0 and not measures:
+    if status == 0:
         print("console: people can work with it")
     return status
