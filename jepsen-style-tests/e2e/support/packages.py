@@ -1,4 +1,4 @@
-"""Fetches packages of other languages into build/, once, with those languages' own tools."""
+"""Fetches packages of other languages into the user's cache, once, with those languages' own tools."""
 
 import glob
 import hashlib
@@ -6,8 +6,9 @@ import os
 import pathlib
 import shutil
 import subprocess
+import sys
 
-from e2e import REPOSITORY
+from e2e.support import user_cache
 
 
 class UnavailableError(Exception):
@@ -17,17 +18,14 @@ class UnavailableError(Exception):
 def fetched(description: pathlib.Path, command: list[str]) -> pathlib.Path:
     """Returns the directory with the packages that the file lists. `command` fetches them into its working directory.
     Raises UnavailableError."""
-    directory = REPOSITORY / "build" / f"client-{description.parent.name}-{hashlib.sha256(description.read_bytes()).hexdigest()[:8]}"
-    if directory.exists():
-        return directory
-    unfinished = f"{directory}.new"
-    shutil.rmtree(unfinished, ignore_errors=True)
-    os.makedirs(unfinished)
-    shutil.copy(description, unfinished)
-    if subprocess.run(command, cwd=unfinished, stdin=subprocess.DEVNULL, check=False).returncode != 0:
-        raise UnavailableError(f"{command[0]} cannot fetch the packages of {description}")
-    os.replace(unfinished, directory)
-    return directory
+    def fetch(directory: pathlib.Path) -> None:
+        shutil.copy(description, directory)
+        if subprocess.run(command, cwd=directory, stdin=subprocess.DEVNULL, check=False).returncode != 0:
+            raise UnavailableError(f"{command[0]} cannot fetch the packages of {description}")
+
+    # A venv works only with the Python that created it.
+    inputs = repr((description.read_bytes(), command, sys.version_info[:2]))
+    return user_cache.cached_tool(f"client-{description.parent.name}-{hashlib.sha256(inputs.encode()).hexdigest()[:8]}", fetch)
 
 
 def class_path(pom: pathlib.Path) -> str:

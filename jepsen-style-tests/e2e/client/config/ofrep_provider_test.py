@@ -1,8 +1,9 @@
-"""Evaluates flags with OpenFeature's own OFREP provider, which it installs from PyPI into --packages.
+"""Evaluates flags with OpenFeature's own OFREP provider, which it installs from PyPI into the user's cache.
 
     python3 -m e2e ofrep_provider
 """
 
+import hashlib
 import json
 import pathlib
 import subprocess
@@ -11,19 +12,21 @@ import tempfile
 
 from cluster import Binary, Cluster
 from e2e.client.config.flags_test import FLAGS, post
-from e2e.support.settings import BUILD, CTL, SERVER
+from e2e.support import user_cache
+from e2e.support.settings import CTL, SERVER
 from e2e.support.tool import Tool
 
 PACKAGES = ("openfeature-provider-ofrep==0.3.0", "openfeature-sdk==0.11.0", "requests==2.34.2")
 
 
-def install(folder: pathlib.Path) -> None:
-    """Makes the packages importable. Installs them unless the folder has these versions."""
-    stamp, wanted = folder / "installed", "\n".join((sys.version, *PACKAGES))
-    if not stamp.exists() or stamp.read_text() != wanted:
-        subprocess.run([sys.executable, "-m", "venv", "--clear", folder], check=True)
-        subprocess.run([folder / "bin/pip", "install", "--quiet", "--disable-pip-version-check", *PACKAGES], check=True)
-        stamp.write_text(wanted)
+def install() -> None:
+    """Makes the packages importable. Installs them unless the cache has these versions."""
+    def fetch(venv: pathlib.Path) -> None:
+        subprocess.run([sys.executable, "-m", "venv", venv], check=True)
+        subprocess.run([venv / "bin/pip", "install", "--quiet", "--disable-pip-version-check", *PACKAGES], check=True)
+
+    versions = hashlib.sha256(repr((sys.version, PACKAGES)).encode()).hexdigest()[:8]
+    folder = user_cache.cached_tool(f"ofrep-provider-{versions}", fetch)
     sys.path.insert(0, str(next(folder.glob("lib/python*/site-packages"))))
 
 
@@ -75,7 +78,7 @@ def evaluate(tool: Tool, cluster: Cluster) -> None:
 
 
 def main() -> int:
-    install(pathlib.Path(BUILD, "ofrep-provider"))
+    install()
     with tempfile.TemporaryDirectory() as folder, Cluster(Binary.of(SERVER)) as cluster:
         evaluate(Tool(CTL, cluster, pathlib.Path(folder)), cluster)
     return 0

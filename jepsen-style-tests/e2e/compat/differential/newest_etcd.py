@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Programs of the newest etcd, built from their Go modules below build/, since Debian has old ones only.
+"""Programs of the newest etcd, built from their Go modules into the user's cache, since Debian has old ones only.
 
     newest_etcd.py etcd        builds it, however long that takes, and prints its path; or etcdctl
     newest_etcd.py go          prints a go command that can build programs with etcd's modules
@@ -16,7 +16,9 @@ import shutil
 import subprocess
 import sys
 
-REPOSITORY = os.path.abspath(os.path.join(__file__, "../../../../.."))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3]))  # this file also runs as a script
+from e2e.support import user_cache  # noqa: E402
+
 MODULES = {"etcd": "go.etcd.io/etcd/server/v3", "etcdctl": "go.etcd.io/etcd/etcdctl/v3"}
 VERSION = "v3.7.4"
 GO_NEEDED = (1, 26)  # by the go.mod of that version
@@ -25,7 +27,7 @@ TOOLCHAIN = "go1.26.11"
 
 def path_of(name: str) -> str:
     """Returns where the program of this name is once it has been built."""
-    return os.path.join(REPOSITORY, "build", f"{name}-{VERSION}", name)
+    return str(user_cache.tool_path(f"{name}-{VERSION}") / name)
 
 
 def recent_go() -> str:
@@ -36,37 +38,33 @@ def recent_go() -> str:
     installed = re.match(r"go(\d+)\.(\d+)", version)
     if installed and (int(installed[1]), int(installed[2])) >= GO_NEEDED:
         return "go"
-    root = pathlib.Path(REPOSITORY, "build", TOOLCHAIN)
-    if not root.exists():
+
+    def unpack(folder: pathlib.Path) -> None:
         module = f"golang.org/toolchain@v0.0.1-{TOOLCHAIN}.{system}-{machine}"
         download = subprocess.run(["go", "mod", "download", "-json", module], cwd="/", stdout=subprocess.PIPE, check=False)
         found = json.loads(download.stdout)
         if "Error" in found:
             raise OSError(found["Error"])
-        unpacked = root.with_name(f"{TOOLCHAIN}.new")
-        shutil.unpack_archive(found["Zip"], unpacked, "zip")
+        shutil.unpack_archive(found["Zip"], folder, "zip")
+        root = (folder / module).rename(folder / "go")
         # A module has no file modes and cannot contain other modules' go.mod files.
-        for program in (*(unpacked / module).glob("bin/*"), *(unpacked / module).glob("pkg/tool/*/*")):
+        for program in (*root.glob("bin/*"), *root.glob("pkg/tool/*/*")):
             program.chmod(0o755)
-        for renamed in list(unpacked.rglob("_go.mod")):
+        for renamed in list(root.rglob("_go.mod")):
             renamed.rename(renamed.with_name("go.mod"))
-        (unpacked / module).rename(root)
-        shutil.rmtree(unpacked)
-    return str(root / "bin" / "go")
+
+    return str(user_cache.cached_tool(TOOLCHAIN, unpack) / "go/bin/go")
 
 
 def build(name: str) -> str:
     """Builds the program of this name unless it exists, and returns its path. Raises OSError or CalledProcessError."""
-    program = path_of(name)
-    if not os.path.exists(program):
-        directory = pathlib.Path(program).parent
-        directory.mkdir(parents=True, exist_ok=True)
+    def compile_in(directory: pathlib.Path) -> None:
         (directory / "go.mod").write_text(f"module {name}\n\ngo 1.24\n\nrequire {MODULES[name]} {VERSION}\n", encoding="utf-8")
         environment = {variable: value for variable, value in os.environ.items() if variable != "GOROOT"}
-        subprocess.run([recent_go(), "build", "-mod=mod", "-o", f"{program}.new", MODULES[name]], cwd=directory,
+        subprocess.run([recent_go(), "build", "-mod=mod", "-buildvcs=false", "-o", name, MODULES[name]], cwd=directory,
                        env=environment | {"GOTOOLCHAIN": "local"}, stdout=sys.stderr, check=True)
-        os.replace(f"{program}.new", program)
-    return program
+
+    return str(user_cache.cached_tool(f"{name}-{VERSION}", compile_in) / name)
 
 
 if __name__ == "__main__":

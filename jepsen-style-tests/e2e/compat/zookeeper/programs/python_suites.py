@@ -3,7 +3,7 @@
     python3 -m e2e zookeeper_kazoo zookeeper_tooz
     python3 -m e2e zookeeper_kazoo -k test_lock_cancel
 
-pip installs kazoo below build/. tooz is Debian's package, and uses Debian's kazoo.
+pip installs kazoo into the user's cache. tooz is Debian's package, and uses Debian's kazoo.
 """
 
 import argparse
