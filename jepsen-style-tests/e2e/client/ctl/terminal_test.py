@@ -290,14 +290,15 @@ class ContextTest(TerminalTest):
 
     def test_password_is_in_no_process_list(self) -> None:
         listed = os.path.join(self.directory, "processes")
+        password = f"hunter2-{os.getpid()}"  # the list also has the processes of other tests
         self.write_contexts(f"current: a\ncontexts:\n  a:\n    endpoints: {CLUSTER.endpoints[0]}\n    user: ann\n"
-                            f"    password_command: cat /proc/[0-9]*/cmdline > {listed} 2>/dev/null; echo hunter2\n")
+                            f"    password_command: cat /proc/[0-9]*/cmdline > {listed} 2>/dev/null; echo {password}\n")
         del self.environment["ETCDCTL_ENDPOINTS"]
         self.ctl("get", "a")
         with open(listed, "rb") as stream:
             processes = stream.read()
         self.assertIn(b"conclavectl\0get\0a", processes)
-        self.assertNotIn(b"hunter2", processes)
+        self.assertNotIn(password.encode(), processes)
 
     def test_says_what_is_wrong_with_the_file(self) -> None:
         path = self.write_contexts("contexts:\n\ttest:\n")
