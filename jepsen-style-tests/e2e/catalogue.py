@@ -3,7 +3,8 @@
 The module of a test has one of three forms:
   a function `main()`        It passes unless it raises or returns a status. For options of its own, the module also has
                              `add_options(parser)`, and `main` takes the parsed options.
-  cases of unittest          Methods whose names begin with `timing_` run only with --timing.
+  cases of unittest          Methods whose names begin with `timing_` run only with --timing. The other cases then run only if the
+                             module reads `TIMING`, so that they check more, or if it has no such method.
   `run` and `options`        A scenario of conclave-chaos that is skipped where the machine cannot inject its faults.
 
 A module takes the paths of the programs from e2e.support.settings.
@@ -22,7 +23,8 @@ class Test:
     module: str  # an importable name, or FOLDER/NAME in the repository; empty for `conclave-chaos run`
     programs: str = ""  # needed in the folder of the build's programs
     tools: str = ""  # needed on PATH; a|b accepts either
-    arguments: str = ""  # {bin} is the folder of the programs
+    arguments: str = ""  # {bin} is the folder of the programs, and {fresh_seed} a random number
+    without: str = ""  # an earlier test of the same module; the cases that it selects with -k do not run again
     environment: str = ""  # NAME=value
     cost: int = 0  # seconds; CTest starts the costly tests first
     skips: bool = False  # a missing tool skips the test instead of failing it
@@ -79,6 +81,7 @@ add("normalise_test", "unit", "e2e.compat.differential.normalise_test")
 for topic in ("duplicate_keys", "random_replies"):
     add(f"{topic}_test", "unit", f"e2e.compat.differential.{topic}_test", tools="protoc")
 add("crash_gaps_test", "unit", "e2e.support.gaps_test")
+add("released_servers_test", "unit", "e2e.support.released_servers_test", tools="git")
 add("election_checker_test", "unit", "e2e.faults.election.checker_test")
 add("lifetime_checker_test", "unit", "e2e.faults.lifetime.checker_test")
 add("bench_judge_test", "unit", "benchmarks.judge_test")
@@ -148,19 +151,19 @@ add("forming_load", "e2e load", "e2e.forming.under_load", f"{CTL} conclave-chaos
 add("forming_first_start", "e2e", "e2e.forming.first_start_test", CTL)
 add("forming_resize", "e2e", "e2e.forming.resize_test", f"{CTL} conclave-links libconclave_faults.so")
 add("forming_history", "e2e", "e2e.forming.history_test", f"{CTL} conclave-backup conclave-snapshot", arguments="-k Static")
-add_variant("forming_history_full", "e2e full", "forming_history", arguments="")
+add_variant("forming_history_full", "e2e full", "forming_history", arguments="", without="forming_history")
 add("containment", "e2e load", "e2e.faults.containment_test", f"{CTL} conclave-links libconclave_faults.so", "protoc")
 add("election_guide", "e2e", "e2e.client.election_guide_test", f"{CTL} examples/election_snippets")
 for topic, tools in {"protocol": "", "bindings": "gcc", "guide": "cc"}.items():
     add(f"lead_{topic}", "e2e", f"e2e.client.lead.{topic}_test", CTL, tools, arguments="-k Quick")
-add_variant("lead_protocol_full", "e2e full load", "lead_protocol", arguments="")
+add_variant("lead_protocol_full", "e2e full load", "lead_protocol", arguments="", without="lead_protocol")
 add_variant("lead_bindings_full", "e2e full load", "lead_bindings", tools="gcc g++ openssl", arguments="")
 add_variant("lead_guide_full", "e2e full", "lead_guide", tools="gcc g++ clang-16 git go javac", arguments="", skips=True)
 add("lead_rule", "e2e", "e2e.client.lead.rule_test", f"{CTL} conclave-candidate", "cc", arguments="-k Quick")
 add("lead_records", "e2e", "e2e.client.lead.records_test", f"{CTL} conclave-candidate", "cc", arguments="-k Quick")
 add("lead_supervision", "e2e", "e2e.client.lead.supervision_test", CTL, arguments="-k Quick")
-add_variant("lead_rule_full", "e2e slow full load", "lead_rule", tools="cc go javac unshare", arguments="", skips=True)
-add_variant("lead_records_full", "e2e full", "lead_records", tools="cc unshare", arguments="")
+add_variant("lead_rule_full", "e2e slow full load", "lead_rule", tools="cc go javac unshare", arguments="", without="lead_rule", skips=True)
+add_variant("lead_records_full", "e2e full", "lead_records", tools="cc unshare", arguments="", without="lead_records")
 add_variant("lead_supervision_full", "e2e full load", "lead_supervision", arguments="")
 add("lead_servers", "e2e slow full load", "e2e.client.lead.servers_test", CTL, "javac", skips=True)
 add("backup_files", "e2e", "e2e.api.backup.files", CTL, "protoc")
@@ -201,7 +204,7 @@ add("chaos_security", "e2e load", "e2e.tools.chaos.security_test", f"{CHAOS} con
 add("replicas", "e2e load", "e2e.faults.replicas", f"{CTL} conclave-links libconclave_faults.so", "protoc", cost=30)
 add("bench_smoke", "e2e load", "benchmarks.smoke", BENCH, old_kernel=True)
 add("chaos", "e2e load", "e2e.tools.chaos.whole_test", f"{CHAOS} examples/worker")
-add("chaos_service", "e2e", "e2e.tools.chaos.service_test", CHAOS)
+add("chaos_service", "e2e", "e2e.tools.chaos.service_test", CHAOS, without="chaos_lost_lease")
 add("chaos_machine", "e2e", "e2e.tools.chaos.machine_test", f"{CHAOS} examples/counter")
 add("chaos_server_flags", "e2e", "e2e.tools.chaos.server_flags_test", CHAOS)
 add("chaos_power_loss", "e2e load", "e2e.tools.chaos.power_loss_test", CHAOS, "etcd")
@@ -233,14 +236,14 @@ add("restore_documented", "e2e full", "e2e.api.restore.documented", f"{CTL} conc
 add_variant("chaos_verdicts_full", "e2e full load", "chaos_verdicts", arguments="--full")
 add_variant("chaos_security_static", "e2e full load", "chaos_security", environment="E2E_STATIC_CLUSTER=1", arguments="-k limited_user")
 add("chaos_known_bugs", "e2e slow full load", "e2e.tools.chaos.known_bugs.cases", CHAOS, "curl go javac mvn node npm patroni", skips=True)
+add("chaos_gallery", "e2e full load", "e2e.tools.chaos.aimed_gallery_test", f"{CHAOS} conclave-gallery")
 add("chaos_zookeeper_gallery", "e2e slow full load", "e2e.tools.chaos.gallery_test", f"{CHAOS} conclavectl")
 add_variant("chaos_zookeeper_gallery_production", "e2e slow full load", "chaos_zookeeper_gallery", arguments="--production")
 add_scenario("chaos_election", "full slow", "election", "conclavectl conclave-candidate", "cc")
 add("chaos_election_wrong_watcher", "e2e full load", "e2e.faults.election.wrong_watcher", f"{CHAOS} conclavectl conclave-candidate", "cc")
-for seed in range(1, 7):
-    upgrade = " --upgrade-from latest" if seed == 6 else ""
-    add_scenario(f"lifetime_{seed}", "full slow", f"lifetime --seed {seed}{upgrade}", LIFETIME, "cc git cmake ninja")
-add_scenario("lifetime_long", "full slow", "lifetime --seed 7 --time 40m", LIFETIME, "cc")
+add_scenario("lifetime_long", "full slow", "lifetime --seed {fresh_seed} --time 40m", LIFETIME, "cc")
+add_scenario("lifetime_upgrade", "full slow", "lifetime --seed 6 --upgrade-from latest", LIFETIME, "cc git cmake ninja")
+add_scenario("lifetime_fresh", "full slow", "lifetime --seed {fresh_seed}", LIFETIME, "cc")
 add_scenario("chaos_minority", "full slow", "minority", "conclavectl")
 add("bit_rot", "e2e full", "e2e.faults.bit_rot_test", f"{CTL} conclave-snapshot", "protoc")
 add("returned_keys", "e2e", "e2e.faults.returned_keys_test", f"{CTL} conclave-snapshot", "protoc")
@@ -257,12 +260,11 @@ add("forming_slow_handshakes", "e2e full", "e2e.forming.slow_handshakes_test", f
 add("forming_defaults", "e2e full", "e2e.forming.defaults", CTL, "unshare nsenter ip curl", skips=True)
 add("production_systemd", "e2e slow full packaging", "e2e.compat.systemd.production", f"{CTL} conclave-backup conclave-snapshot conclave-bench conclave-wal",
     "cpack mmdebstrap systemd-nspawn unshare nsenter ip pgrep", cost=450, skips=True)
-add_variant("config_rate_limits_full", "e2e full", "config_rate_limits", arguments="")
+add_variant("config_rate_limits_full", "e2e full", "config_rate_limits", arguments="", without="config_rate_limits")
 add("ofrep_provider", "e2e full", "e2e.client.config.ofrep_provider_test", CTL)
 add_variant("ctl_differential_newest", "e2e full", "ctl_differential", arguments="--newest")
 add_variant("instructions", "e2e full load", "instructions_short", arguments="")
 add_variant("hostile_lanes", "e2e full", "hostile")
-add_variant("differential_lanes", "e2e full", "differential")
 add_variant("differential_random_fresh", "e2e full", "differential_random", arguments="--requests 4000")
 # Most of the time goes into the subprojects, which build the client without optimisation. A build uses all cores, so these tests run alone.
 for way, tools in {"prefix": "pkg-config", "subproject": "git", "debian": "pkg-config cpack dpkg"}.items():
@@ -291,7 +293,8 @@ add("zookeeper_silent_client", "e2e slow full load", "e2e.compat.released.zookee
 add("helm_chart", "e2e slow full load packaging", "e2e.compat.kubernetes.node", f"{CTL} conclave-snapshot conclave-backup conclave-bench conclave-wal",
     "containerd ip openssl cpack buildah mmdebstrap git curl")
 add("helm_listeners", "e2e full packaging", "e2e.compat.kubernetes.listeners", f"{CTL} conclave-backup", "unshare ip", skips=True)
-for topic in ("store", "faults", "leader_kills"):
+add_variant("zookeeper_store_full", "e2e full load", "zookeeper_store", arguments="", without="zookeeper_store")
+for topic in ("faults", "leader_kills"):
     add_variant(f"zookeeper_{topic}_full", "e2e full load", f"zookeeper_{topic}", arguments="")
 add("zookeeper_differential", "e2e full load", f"{ZOOKEEPER}.differential.comparison", SERVER, "java mvn", skips=True)
 add_variant("zookeeper_differential_debian", "e2e full load", "zookeeper_differential", tools="java", arguments="--reference 3.8")
@@ -343,6 +346,7 @@ add("schema_corpus", "", "e2e.client.schema.corpus", "conclave-schema-judge")
 
 # Servers have I/O threads by default from four cores, which few test machines have. At least half of the real-process tests
 # therefore ask for them, and the others keep the default. A variant does not inherit this. ProductionCluster always has I/O threads.
+# A `_full` variant that differs from its quick test in this list repeats the quick cases, to run them with the other setting.
 WITH_IO_THREADS = """
     services services_following config_formats config_layers dynamic_config config_rollouts config_render console_server config_http crash
 
@@ -355,13 +359,13 @@ WITH_IO_THREADS = """
     lead_python lead_protocol lead_bindings lead_protocol_full lead_guide_full released_bindings released_bindings_old
     lead_rule lead_records lead_supervision lead_rule_full lead_records_full lead_servers
 
-    hostile_lanes differential_lanes differential_random_fresh backup_revisions_100 backup_s3 backup_volume chaos_verdicts_full reset_root_users console
+    hostile_lanes ctl_differential differential_random_fresh backup_revisions_100 backup_s3 backup_volume chaos_verdicts_full reset_root_users console
     client_jetcd client_etcd3 forming_replacing forming_recovery forming_adopting forming_changed_settings forming_identity ofrep_provider
     ctl_differential_newest zookeeper_store_full zookeeper_faults_full zookeeper_leader_kills_full zookeeper_differential_debian
     zookeeper_import zookeeper_import_3_9 zookeeper_upgrade zookeeper_kazoo zookeeper_tooz zookeeper_kafka zookeeper_clickhouse zookeeper_patroni
     zookeeper_silent_client restore_sources
     zookeeper_shells restore_fencing_full chaos_security_static forming_stale_files large_delete bit_rot chaos_election chaos_election_wrong_watcher
-    lifetime_1 lifetime_2 lifetime_3 lifetime_4 lifetime_5 lifetime_6 lifetime_long chaos_minority chaos_minority_full_disk
+    lifetime_long lifetime_upgrade lifetime_fresh chaos_gallery chaos_minority chaos_minority_full_disk
 """
 for test in WITH_IO_THREADS.split():
     TESTS[test] = dataclasses.replace(TESTS[test], io_threads=True)

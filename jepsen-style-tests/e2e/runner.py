@@ -16,6 +16,7 @@ import importlib.util
 import inspect
 import itertools
 import os
+import random
 import shutil
 import subprocess
 import sys
@@ -42,7 +43,7 @@ def make_parser() -> argparse.ArgumentParser:
     parser.add_argument("--bin", type=os.path.abspath, default=str(DEFAULT_BIN), metavar="FOLDER",
                         help="the folder of the programs under test (default: build/dev/bin)")
     parser.add_argument("--server", default="", metavar="PROGRAM", help="test another server, such as etcd, instead of FOLDER/conclave")
-    parser.add_argument("--timing", action="store_true", help="add the latency checks of the tests that have any; needs an idle machine")
+    parser.add_argument("--timing", action="store_true", help="run the latency checks of the tests that have any; needs an idle machine")
     parser.add_argument("--tier", type=int, choices=(1, 2, 3), help="select the tests of this tier and of the lower ones")
     parser.add_argument("--list", action="store_true", help="print the tests instead of running them")
     parser.add_argument("--list-for-cmake", action="store_true", help=argparse.SUPPRESS)
@@ -104,6 +105,22 @@ def defines(module: ModuleType, name: str) -> bool:
     return getattr(getattr(module, name, None), "__module__", None) == module.__name__
 
 
+class CaseLoader(unittest.TestLoader):
+    """Loads the cases of a module that a test runs, as catalogue.py describes."""
+
+    def __init__(self, test: Test, module: ModuleType, timing: bool):
+        super().__init__()
+        self._omitted = TESTS[test.without].arguments.split()[1::2] if test.without else []
+        if timing:
+            source = inspect.getsource(module)
+            only_timing = "def timing_" in source and "TIMING" not in source
+            self.testMethodPrefix = "timing_" if only_timing else ("test", "timing_")  # type: ignore[assignment]  # for str.startswith
+
+    def getTestCaseNames(self, case: type[unittest.TestCase]) -> list[str]:
+        return [name for name in super().getTestCaseNames(case)
+                if not any(text in f"{case.__module__}.{case.__qualname__}.{name}" for text in self._omitted)]
+
+
 def run_module(test: Test, module: ModuleType, server: str, words: Sequence[str]) -> int:
     """Runs a module in the way that catalogue.py describes, and returns the exit status."""
     command = f"{PROGRAM} {test.name}"
@@ -116,9 +133,7 @@ def run_module(test: Test, module: ModuleType, server: str, words: Sequence[str]
     if defines(module, "run") and defines(module, "options"):
         trial_command = importlib.import_module("chaos.trial_command")
         return trial_command.main(module.__file__, module.run, module.options, command.split(), ["--server", server, *words])
-    loader = unittest.TestLoader()
-    if os.environ["E2E_TIMING"] == "1":
-        loader.testMethodPrefix = ("test", "timing_")
+    loader = CaseLoader(test, module, os.environ["E2E_TIMING"] == "1")
     result = unittest.main(module, argv=[command, *words], testLoader=loader, verbosity=2, exit=False).result
     if result.testsRun == 0 and not result.skipped and result.wasSuccessful():
         sys.exit(f"{test.name}: no case was selected")
@@ -135,7 +150,7 @@ def run_one(test: Test, options: argparse.Namespace, words: Sequence[str]) -> in
     os.environ.update(setting.split("=", 1) for setting in test.environment.split())
     if test.io_threads:
         os.environ["CONCLAVE_IO_LANES"] = "2"
-    words = [*(word.format(bin=options.bin) for word in test.arguments.split()), *words]
+    words = [*(word.format(bin=options.bin, fresh_seed=random.randrange(1, 1_000_000)) for word in test.arguments.split()), *words]
     if test.old_kernel:
         forbid_newer_calls()
     if not test.module:

@@ -7,10 +7,12 @@ import subprocess
 import sys
 import tempfile
 import unittest
+from unittest import mock
 
 from cluster import HANG_LIMIT_S
 from e2e import REPOSITORY, SKIPPED
-from e2e.catalogue import TESTS
+from e2e.catalogue import TESTS, Test
+from e2e.runner import CaseLoader
 
 ROOT = REPOSITORY / "jepsen-style-tests"
 
@@ -57,7 +59,34 @@ class RunnerTest(unittest.TestCase):
         self.expect(0, "--mebibytes", "--bin", "/nonexistent", "ranges", "--help")
 
 
+class SelectionTest(unittest.TestCase):
+    class Sample(unittest.TestCase):
+        test_quick = test_slow = timing_short = print
+
+    def selected(self, source, timing, without=""):
+        with mock.patch("inspect.getsource", return_value=source), mock.patch.dict(TESTS, quick=Test("quick", "", "", arguments="-k _quick")):
+            return CaseLoader(Test("sample", "", "", without=without), unittest, timing).getTestCaseNames(self.Sample)
+
+    def test_timing_cases_run_only_with_timing(self):
+        self.assertEqual(self.selected("def timing_short", timing=False), ["test_quick", "test_slow"])
+        self.assertEqual(self.selected("def timing_short", timing=True), ["timing_short"])
+
+    def test_timing_keeps_the_other_cases_if_they_check_more_or_are_the_only_ones(self):
+        for source in ("def timing_short; if TIMING", ""):
+            self.assertEqual(self.selected(source, timing=True), ["test_quick", "test_slow", "timing_short"])
+
+    def test_the_cases_of_another_test_are_omitted(self):
+        self.assertEqual(self.selected("", timing=False, without="quick"), ["test_slow"])
+
+
 class LayoutTest(unittest.TestCase):
+    def test_omitted_cases_run_in_an_earlier_tier(self):
+        for test in (test for test in TESTS.values() if test.without):
+            other = TESTS[test.without]
+            self.assertEqual(other.module, test.module)
+            self.assertIn(other.tier, range(1, test.tier))
+            self.assertRegex(other.arguments, r"^-k \w+( -k \w+)*$")
+
     def test_every_test_file_is_declared(self):
         declared = {test.module for test in TESTS.values()}
         for folder in ("e2e", "benchmarks", "tools/chaos", "tools/cluster"):

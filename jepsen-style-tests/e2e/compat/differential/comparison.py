@@ -28,7 +28,7 @@ FLAGS = ("--bcrypt-cost=4",)
 
 
 def cases_of(topics: list[str], timing: bool) -> list[tuple[str, Case]]:
-    """(topic, case) of the named topics, or of all but those that must be named."""
+    """(topic, case) of the named topics, or of all but those that must be named. With `timing`, only the timing cases if there are any."""
     found = sorted(module.name for module in pkgutil.iter_modules(cases.__path__))
     unknown = set(topics) - set(found)
     if unknown:
@@ -37,8 +37,9 @@ def cases_of(topics: list[str], timing: bool) -> list[tuple[str, Case]]:
     for topic in topics or found:
         module = importlib.import_module(f"{cases.__name__}.{topic}")
         if topics or not getattr(module, "BY_NAME", False):
-            pairs += [(topic, case) for case in module.CASES if timing or not case.timing]
-    return pairs
+            pairs += [(topic, case) for case in module.CASES]
+    timed = [(topic, case) for topic, case in pairs if case.timing]
+    return timed if timing and timed else [(topic, case) for topic, case in pairs if not case.timing]
 
 
 def grouped(chosen: list[tuple[str, Case]]) -> list[list[tuple[str, Case]]]:

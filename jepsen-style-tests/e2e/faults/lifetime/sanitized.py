@@ -1,6 +1,6 @@
 """Runs the short lifetime scenario on a server of the asan or tsan build, and fails if its sanitizer reports anything.
 
-    scripts/test --full asan-server
+    scripts/test --full sanitizers
 
 The scenario restarts a member that exits, so its verdict alone would not show a report.
 """
