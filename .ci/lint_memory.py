@@ -1,63 +1,58 @@
-"""Remembers the sources in which clang-tidy has found nothing, so that it looks only at what has changed since.
+"""Remembers which checks have passed, in $XDG_CACHE_HOME/conclave/lint (~/.cache/conclave/lint), which all clones share.
 
-An empty file in $XDG_CACHE_HOME/conclave-lint (~/.cache/conclave-lint) stands for each such unit. Its name is the sum of all that
-the finding depends on: the tool, its settings, the compiler's flags and every file that is included. Removing the folder costs
-only time.
+A record is an empty file. Its name is a hash of the tool and of the content that passed, and does not depend on the clone's path.
 """
 
 import functools
 import hashlib
 import os
 import pathlib
-import re
-import shlex
 import subprocess
-from collections.abc import Iterable
+import sys
 
-CONFIGURATION = pathlib.Path(".clang-tidy")
+
+def folder() -> pathlib.Path:
+    return pathlib.Path(os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache"), "conclave/lint")
+
+
+def digest(*facts: str) -> str:
+    return hashlib.sha256("\0".join(facts).encode(errors="surrogateescape")).hexdigest()
+
+
+def read(path: str) -> str:
+    return pathlib.Path(path).read_bytes().decode(errors="surrogateescape")
 
 
 @functools.cache
-def sum_of(path: str) -> str:
-    return hashlib.sha256(pathlib.Path(path).read_bytes()).hexdigest()
+def _digest_of_version(path: str, _inode: int, _changed: int, _size: int) -> str:
+    return digest(read(path))
 
 
-def included(command: str, directory: str) -> list[str]:
-    """Every file that the compiler reads for the command, the first one too; none if it cannot tell."""
-    words = shlex.split(re.sub(r" -(o|MT|MF) \S+| -(c|MD)(?= )", "", command))
-    done = subprocess.run([*words, "-M"], cwd=directory, capture_output=True, text=True, check=False)
-    if done.returncode != 0:
-        return []
-    rule = done.stdout.replace("\\\n", " ").partition(":")[2]
-    return sorted({os.path.abspath(os.path.join(directory, path)) for path in rule.split()})
+def digest_of_file(path: str) -> str:
+    """Returns the hash of a file's content. Reads the file again only if it has changed."""
+    status = os.stat(path)
+    return _digest_of_version(path, status.st_ino, status.st_ctime_ns, status.st_size)
 
 
-class CleanUnits:
-    """Of one tool, in the checkout in whose root the program runs."""
+@functools.cache
+def version_of(*command: str) -> str:
+    """Returns the output of a command that prints a version. Exits if the tool is missing."""
+    try:
+        return subprocess.run(command, stdout=subprocess.PIPE, text=True, check=False).stdout
+    except FileNotFoundError:
+        sys.exit(f"lint: {command[0]} is missing: run scripts/install-deps --ci")
 
-    def __init__(self, tool: str):
-        home = os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache")
-        self._folder = pathlib.Path(home, "conclave-lint")
-        version = subprocess.run([tool, "--version"], capture_output=True, text=True, check=True).stdout
-        self._tool = version + CONFIGURATION.read_text()
 
-    def name(self, unit: dict[str, str], reported: Iterable[str]) -> str | None:
-        """Of a unit, an entry of compile_commands.json, where findings in the files `reported` count."""
-        files = included(unit["command"], unit["directory"])
-        if not files:
-            return None
-        wanted = {os.path.abspath(path) for path in reported}
-        # The unit itself only names sources, by their place on this machine.
-        unit_file = os.path.abspath(unit["file"])
-        facts = [self._tool, unit["command"].replace(unit["file"], "")]
-        # Sorted without the checkout's path, which can come before or after that of the system's headers.
-        facts += sorted(f"{path.removeprefix(os.getcwd())} {sum_of(path)} {path in wanted}" for path in files if path != unit_file)
-        return hashlib.sha256("\n".join(facts).replace(os.getcwd(), "").encode()).hexdigest()
+class Records:
+    """The records of one tool, which is identified by its version and settings. With `again`, earlier records are ignored."""
 
-    def has(self, name: str | None) -> bool:
-        return name is not None and (self._folder / name).exists()
+    def __init__(self, *tool: str, again: bool):
+        self._tool = digest(*tool)
+        self._again = again
 
-    def add(self, name: str | None) -> None:
-        if name is not None:
-            self._folder.mkdir(parents=True, exist_ok=True)
-            (self._folder / name).touch()
+    def has(self, content: str) -> bool:
+        return not self._again and (folder() / digest(self._tool, content)).exists()
+
+    def add(self, content: str) -> None:
+        folder().mkdir(parents=True, exist_ok=True)
+        (folder() / digest(self._tool, content)).touch()
