@@ -348,6 +348,11 @@ class RecordsTest(Checkout):
         self.passes("--changed")
         self.fails("landed.cc:5:10")
 
+    def test_changed_with_again_ignores_the_records_and_keeps_the_baseline(self):
+        write({"a.cc": MOVED})
+        self.passes("--changed")
+        self.passes("--changed", "--again", work=(1, 1))
+
     def test_each_unit_is_checked_and_recorded_with_its_own_flags(self):
         write({"landed.cc": MOVED, **dict.fromkeys(("a.cc", "b.cc"), f"{MOVED}#ifdef USE\n{USED}#endif\n")})
         self.passes()
