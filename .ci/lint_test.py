@@ -128,7 +128,7 @@ class ToolsTest(Checkout):
             ("a/a.py", UNTYPED, "a/a.py:1: error: Function is missing a type annotation"),
             ("jepsen-style-tests/tools/chaos/b.py", UNTYPED, "b.py:1: error: Function is missing a type"),
             ("jepsen-style-tests/tools/cluster/c.py", UNTYPED, "c.py:1: error: Function is missing a type"),
-            ("a/a.c", '#include <c.h>\n', "c.h:1:38: warning: implicit conversion"),
+            ("a/a.c", "#include <c.h>\n", "c.h:1:38: warning: implicit conversion"),
             ("server/console/src/a.ts", 'export const a: number = "1";\n', "src/a.ts(1,14): error TS2322"),
             ("server/console/src/b.tsx", "export const a = (b: number) => b === b;\n", "src/b.tsx:1: lint/suspicious/noSelfCompare"),
             ("server/console/test/a.ts", "export async function a() {}\na();\n", "test/a.ts:2: lint/nursery/noFloatingPromises"),
