@@ -1,11 +1,11 @@
 set(sources
   bytes.cc check.cc crc32c.cc edit_distance.cc file_system.cc hash64.cc memory_file_content.cc memory_file_system.cc
   posix_clock.cc posix_executor.cc posix_file_system.cc posix_launcher.cc posix_removal.cc posix_scheduling.cc posix_scoped_fd.cc
-  pem.cc probe.cc seeded_bug.cc
+  pem.cc probe.cc
   APART hash64_avx2.cc)
 if(NOT PROJECT_IS_TOP_LEVEL)
   # The libraries use none of these, and the hash would make the parent project install xxHash.
-  list(FILTER sources EXCLUDE REGEX "^(hash64|probe|seeded_bug)")
+  list(FILTER sources EXCLUDE REGEX "^(hash64|probe)")
 endif()
 conclave_library(conclave_base
   SOURCES ${sources}
@@ -30,18 +30,18 @@ add_library(conclave_version STATIC "${version_source}")
 add_dependencies(conclave_version conclave_version_source)
 target_include_directories(conclave_version PUBLIC "${PROJECT_SOURCE_DIR}")
 
+# The only source that is compiled with the checkout's path.
+add_library(conclave_source_path STATIC EXCLUDE_FROM_ALL source_path.cc)
+target_include_directories(conclave_source_path PUBLIC "${PROJECT_SOURCE_DIR}")
+target_compile_definitions(conclave_source_path PRIVATE CONCLAVE_SOURCE_DIR="${PROJECT_SOURCE_DIR}")
+
 conclave_test(base_test
   SOURCES
     after_test.cc bytes_test.cc check_test.cc coding_test.cc crc32c_test.cc file_system_test.cc hash64_test.cc manual_executor_test.cc
     memory_file_content_test.cc memory_file_system_test.cc posix_executor_test.cc posix_reads_test.cc posix_removal_test.cc random_test.cc
-    seeded_bug_test.cc text_test.cc pem_test.cc wildcard_name_test.cc types_test.cc
+    text_test.cc pem_test.cc wildcard_name_test.cc types_test.cc
     edit_distance_test.cc posix_launcher_test.cc posix_scoped_fd_test.cc utf8_test.cc
   APART co_test.cc version_test.cc
   DEPS conclave_base conclave_version ASAN)
 # The same headers as the simulator has them.
-conclave_test(simulation_hooks_test SOURCES probe_test.cc seeded_bug_test.cc DEPS conclave_base_sim ONE_THREAD)
-foreach(test IN ITEMS base_test simulation_hooks_test)
-  if(TARGET ${test})
-    target_compile_definitions(${test} PRIVATE CONCLAVE_SOURCE_DIR="${PROJECT_SOURCE_DIR}")
-  endif()
-endforeach()
+conclave_test(simulation_hooks_test SOURCES probe_test.cc seeded_bug_test.cc DEPS conclave_base_sim conclave_source_path ONE_THREAD)

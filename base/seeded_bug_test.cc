@@ -2,11 +2,16 @@
 
 #include <filesystem>
 #include <fstream>
+#include <initializer_list>
 #include <iterator>
+#include <map>
 #include <set>
+#include <sstream>
 #include <string>
 #include <string_view>
 
+#include "base/seeded_bug_table.h"
+#include "base/source_path.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 
@@ -15,10 +20,6 @@ namespace {
 
 using testing::HasSubstr;
 using testing::MatchesRegex;
-
-#if !CONCLAVE_SIMULATION
-static_assert(!SEEDED_BUG(kVoteBeforeSync), "no bug in production, and none at run time");
-#endif
 
 // vote-before-sync is kVoteBeforeSync.
 std::string EnumeratorOf(std::string_view name) {
@@ -35,16 +36,25 @@ TEST(SeededBugTest, EveryBugHasItsOwnNumberAndName) {
   int last_number = 0;
   std::set<std::string_view> names;
   for (const SeededBugEntry& entry : SeededBugs()) {
-    EXPECT_GT(static_cast<int>(entry.bug), last_number) << entry.name;
-    last_number = static_cast<int>(entry.bug);
+    EXPECT_GT(entry.number, last_number) << entry.name;
+    last_number = entry.number;
     EXPECT_TRUE(names.insert(entry.name).second) << entry.name;
   }
   EXPECT_GE(last_number, 34);
 }
 
+// Two bugs with one hash would be switched on together.
+TEST(SeededBugTest, NoTwoNamesHaveTheSameHash) {
+  std::map<SeededBug, std::string_view> names = {{SeededBug::kNone, "none"}};
+  for (const SeededBugEntry& entry : SeededBugs()) {
+    const auto [first, added] = names.emplace(entry.bug, entry.name);
+    EXPECT_TRUE(added) << entry.name << " has the hash of " << first->second << "; rename it";
+  }
+}
+
 TEST(SeededBugTest, EveryBugSaysWhatItIsAndWhatShouldFindIt) {
   for (const SeededBugEntry& entry : SeededBugs()) {
-    EXPECT_THAT(std::string(entry.name), MatchesRegex("[a-z]+(-[a-z]+)+"));
+    EXPECT_THAT(entry.name, MatchesRegex("[a-z]+(-[a-z]+)+"));
     EXPECT_FALSE(entry.description.empty()) << entry.name;
     EXPECT_FALSE(entry.checker.empty()) << entry.name;
   }
@@ -66,7 +76,7 @@ TEST(SeededBugTest, AUnitTestThatFindsOneIsThere) {
   for (const SeededBugEntry& entry : SeededBugs()) {
     if (!entry.checker.starts_with(kUnitTest)) continue;
     const std::string path(entry.checker.substr(kUnitTest.size()));
-    std::ifstream file(CONCLAVE_SOURCE_DIR "/" + path);
+    std::ifstream file(SourcePath(path));
     ASSERT_TRUE(path.ends_with("_test.cc")) << entry.name << " names " << path;
     ASSERT_TRUE(file.is_open()) << entry.name << " names the missing file " << path;
     const std::string source{std::istreambuf_iterator<char>(file), {}};
@@ -76,7 +86,7 @@ TEST(SeededBugTest, AUnitTestThatFindsOneIsThere) {
 
 TEST(SeededBugTest, ZooKeeperMutantsNameAnAnomalyOfTheirChecker) {
   constexpr std::string_view kChecker = "zookeeper: ";
-  std::ifstream file(CONCLAVE_SOURCE_DIR "/jepsen-style-tests/checker/zookeeper/rules.h");
+  std::ifstream file(SourcePath("jepsen-style-tests/checker/zookeeper/rules.h"));
   const std::string rules{std::istreambuf_iterator<char>(file), {}};
   int checked = 0;
   for (const SeededBugEntry& entry : SeededBugs()) {
@@ -88,30 +98,41 @@ TEST(SeededBugTest, ZooKeeperMutantsNameAnAnomalyOfTheirChecker) {
   EXPECT_GT(checked, 0);
 }
 
-// All that can have a bug switched on, one file after the other: the product, and what its clients
-// do.
-std::string SourceWithBugs() {
-  std::string source;
-  for (const char* folder :
-       {"base", "raft", "kvstore", "server", "client", "jepsen-style-tests/workload"}) {
-    const std::filesystem::path root = std::filesystem::path(CONCLAVE_SOURCE_DIR) / folder;
-    for (const auto& entry : std::filesystem::recursive_directory_iterator(root)) {
+// Returns each argument of SEEDED_BUG in these folders, with the files that use it.
+std::multimap<std::string, std::string> BugsUsedIn(std::initializer_list<const char*> folders) {
+  constexpr std::string_view kUse = "SEEDED_BUG(";
+  std::multimap<std::string, std::string> used;
+  for (const char* folder : folders) {
+    for (const auto& entry : std::filesystem::recursive_directory_iterator(SourcePath(folder))) {
       const std::string name = entry.path().filename().string();
-      if (name.ends_with("_test.cc") || !(name.ends_with(".cc") || name.ends_with(".h"))) continue;
-      std::ifstream file(entry.path());
-      source.append(std::istreambuf_iterator<char>(file), {});
+      if (!name.ends_with(".cc") || name == "seeded_bug_test.cc") continue;  // .ci/tidy checks .h
+      std::ostringstream text;
+      text << std::ifstream(entry.path()).rdbuf();
+      const std::string source = text.str();
+      for (size_t at = source.find(kUse); at != std::string::npos; at = source.find(kUse, at)) {
+        at = source.find_first_not_of(" \n", at + kUse.size());
+        used.emplace(source.substr(at, source.find(')', at) - at), entry.path().string());
+      }
     }
   }
-  return source;
+  return used;
 }
 
 // One that no code asks for would be looked for in vain.
 TEST(SeededBugTest, SomeCodeAsksForEachBug) {
-  const std::string source = SourceWithBugs();
+  auto used =
+      BugsUsedIn({"base", "raft", "kvstore", "server", "client", "jepsen-style-tests/workload"});
+  std::erase_if(used, [](const auto& use) { return use.second.ends_with("_test.cc"); });
   for (const SeededBugEntry& entry : SeededBugs()) {
-    const std::string asked = "SEEDED_BUG(" + EnumeratorOf(entry.name) + ")";
-    EXPECT_TRUE(source.find(asked) != std::string::npos) << asked;
+    EXPECT_TRUE(used.contains(EnumeratorOf(entry.name))) << entry.name;
   }
+}
+
+// The compiler accepts any name, and a bug that the table lacks could never be switched on.
+TEST(SeededBugTest, TheTableListsEveryNameThatTheCodeUses) {
+  auto used = BugsUsedIn({"base", "raft", "kvstore", "server", "client", "jepsen-style-tests"});
+  for (const SeededBugEntry& entry : SeededBugs()) used.erase(EnumeratorOf(entry.name));
+  EXPECT_THAT(used, testing::IsEmpty()) << "base/seeded_bug_table.h lacks these names";
 }
 
 TEST(SeededBugTest, IsFoundByNameAndByNumber) {
@@ -120,7 +141,7 @@ TEST(SeededBugTest, IsFoundByNameAndByNumber) {
   EXPECT_EQ(FindSeededBug("ack-before-sync"), SeededBug::kAckBeforeSync);
   for (const SeededBugEntry& entry : SeededBugs()) {
     EXPECT_EQ(FindSeededBug(entry.name), entry.bug) << entry.name;
-    EXPECT_EQ(FindSeededBug(std::to_string(static_cast<int>(entry.bug))), entry.bug) << entry.name;
+    EXPECT_EQ(FindSeededBug(std::to_string(entry.number)), entry.bug) << entry.name;
   }
   for (const char* unknown : {"", "0", "01", "none", "kVoteBeforeSync", "10000"}) {
     EXPECT_EQ(FindSeededBug(unknown), std::nullopt) << unknown;
@@ -134,7 +155,6 @@ TEST(SeededBugTest, ReleasedNumbersKeepTheirNames) {
   EXPECT_EQ(FindSeededBug("189"), SeededBug::kWatchOutlivesPermission);
 }
 
-#if CONCLAVE_SIMULATION
 TEST(SeededBugTest, EachCanBeSwitchedOn) {
   for (const SeededBugEntry& entry : SeededBugs()) {
     SetSeededBug(entry.bug);
@@ -152,7 +172,6 @@ TEST(SeededBugTest, OnlyTheOneSwitchedOnIsThere) {
   SetSeededBug(SeededBug::kNone);
   EXPECT_FALSE(SEEDED_BUG(kVoteBeforeSync));
 }
-#endif
 
 }  // namespace
 }  // namespace conclave

@@ -3,7 +3,7 @@
 // is and with a bug. Tests only; one thread.
 #pragma once
 
-#include "base/seeded_bug.h"
+#include "base/seeded_bug_table.h"
 
 namespace conclave {
 

@@ -18,7 +18,7 @@
 #include <string>
 #include <vector>
 
-#include "base/seeded_bug.h"
+#include "base/seeded_bug_table.h"
 #include "client/ctl/help/option_help.h"
 #include "jepsen-style-tests/explore/ended_member.h"
 #include "jepsen-style-tests/explore/narration.h"

@@ -5,7 +5,7 @@
 #include <string_view>
 #include <vector>
 
-#include "base/seeded_bug.h"
+#include "base/seeded_bug_table.h"
 #include "jepsen-style-tests/explore/ended_member.h"
 #include "jepsen-style-tests/explore/narration.h"
 #include "jepsen-style-tests/explore/search.h"

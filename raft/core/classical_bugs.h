@@ -12,7 +12,7 @@
 #include <functional>
 #include <string>
 
-#include "base/seeded_bug.h"
+#include "base/seeded_bug_table.h"
 #include "raft/core/driven_cluster.h"
 
 namespace conclave::raft {

@@ -3,11 +3,12 @@
 // simulator's, and two that need one rare interleaving are driven by hand.
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <optional>
 #include <string>
 
 #include "base/check.h"
-#include "base/seeded_bug.h"
+#include "base/seeded_bug_table.h"
 #include "fmt/format.h"
 #include "raft/core/storm.h"
 
@@ -73,7 +74,9 @@ INSTANTIATE_TEST_SUITE_P(
                     kEchoConfirmsLaterRounds, kRequestConfirmsOtherReads,
                     kRequestBeforeOwnTermCommit, kLearnerRequestConfirms, kRequestConfirmsMinority),
     [](const testing::TestParamInfo<SeededBug>& param) {
-      return fmt::format("Bug{}", static_cast<int>(param.param));
+      const auto bugs = SeededBugs();
+      return fmt::format("Bug{}",
+                         std::ranges::find(bugs, param.param, &SeededBugEntry::bug)->number);
     });
 
 }  // namespace

@@ -2,7 +2,7 @@
 // not damaged reads as it was written, and no damage makes it say something wrong.
 #include <gtest/gtest.h>
 
-#include "base/seeded_bug.h"
+#include "base/seeded_bug_table.h"
 #include "raft/wal/wal_stored_log.h"
 
 namespace conclave::raft {

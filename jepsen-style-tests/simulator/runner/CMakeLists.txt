@@ -10,18 +10,18 @@ conclave_program(conclave-sim
   SOURCES sim_main.cc
   DEPS conclave_sim_runner_sim CLI11::CLI11)
 
-# The simulator as a test, on two processes.
+# The simulator as a test, on two processes. Tier 3 omits the tests with the label `covered`, because sim_fresh and sim_mutants cover them.
 set(simulate conclave-sim --jobs 2)
-conclave_add_test(sim_fixed LABELS sim main load COMMAND ${simulate} --seeds 100)
-conclave_add_test(sim_regressions LABELS sim load COMMAND ${simulate} --seed-file "${CMAKE_CURRENT_SOURCE_DIR}/regression_seeds.txt")
+set(kill_mutants ${simulate} --mutants --kills 1 --killing-seeds "${CMAKE_CURRENT_SOURCE_DIR}/killing_seeds.txt")
+conclave_add_test(sim_fixed LABELS sim main load covered COMMAND ${simulate} --seeds 100)
 conclave_add_test(sim_same_trace LABELS sim load full COMMAND ${simulate} --seeds 50 --twice)
 # A simulator that finds nothing would pass all the others. These bugs are of the log, of value files, of the core, of reads and of
 # watches; the last five need what few runs have: a conflict under a snapshot, damage, two changes of membership at once, replicas.
-conclave_add_test(sim_canary LABELS sim load COMMAND ${simulate} --mutants --seeds 200 --kills 1
+conclave_add_test(sim_canary LABELS sim load covered COMMAND ${kill_mutants} --seeds 200
   --mutant log-released-before-flush --mutant value-file-removed-early --mutant vote-cleared-on-step-down --mutant read-before-applied
   --mutant event-lost-on-sync --mutant compares-answered-locally --mutant repair-not-verified --mutant scrub-skips-values
   --mutant large-delete-keeps-cache --mutant returned-key-ignored
   --mutant reset-keeps-conflict --mutant damaged-records-skipped --mutant second-change-early
   --mutant replica-skips-read-index --mutant replica-raises-no-space --mutant minority-raises-no-space)
 conclave_add_test(sim_fresh LABELS sim load full COMMAND ${simulate} --fresh --seeds 300)
-conclave_add_test(sim_mutants LABELS sim load full slow COMMAND ${simulate} --mutants --kills 1)
+conclave_add_test(sim_mutants LABELS sim load full slow COMMAND ${kill_mutants})

@@ -141,7 +141,7 @@ void RunJobs(const JobsOptions& options, uint64_t first,
       std::optional<std::string> result = children[i]->Finish();
       const uint64_t task = children[i]->task();
       children[i]->Rest();
-      if (!result) children[i] = std::make_unique<Child>(work);
+      if (!result || options.process_per_task) children[i] = std::make_unique<Child>(work);
       done(task, std::move(result));
     }
   }

@@ -15,6 +15,7 @@ namespace conclave::sim {
 struct JobsOptions {
   size_t jobs = 1;
   Duration timeout = Seconds(300);  // of one task, by the real clock; then its process is killed
+  bool process_per_task = false;    // so that no task sees the memory that another has left
 };
 
 // Runs `work(task)` for tasks first, first + 1, ... in children and `done(task, result)` here, in

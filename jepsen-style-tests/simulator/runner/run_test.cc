@@ -17,7 +17,8 @@
 #include <vector>
 
 #include "base/check.h"
-#include "base/seeded_bug.h"
+#include "base/seeded_bug_table.h"
+#include "base/source_path.h"
 #include "base/with_seeded_bug.h"
 #include "jepsen-style-tests/simulator/runner/divergence.h"
 #include "jepsen-style-tests/simulator/runner/swarm_options.h"
@@ -320,8 +321,7 @@ std::set<std::string> TestsInTheTree() {
   namespace fs = std::filesystem;
   std::set<std::string> tests;
   for (const char* folder : {"base", "client", "jepsen-style-tests", "kvstore", "raft", "server"}) {
-    for (const auto& file :
-         fs::recursive_directory_iterator(fs::path(CONCLAVE_SOURCE_DIR) / folder)) {
+    for (const auto& file : fs::recursive_directory_iterator(SourcePath(folder))) {
       if (!file.path().string().ends_with("_test.cc")) continue;
       std::ifstream source(file.path());
       for (std::string line; std::getline(source, line);) {
@@ -341,8 +341,7 @@ std::set<std::string> TestsInTheTree() {
 TEST(RegressionSeedsTest, EverySeedNamesATestOrMutantThatExists) {
   constexpr std::string_view kMutant = "mutant:";
   const std::set<std::string> tests = TestsInTheTree();
-  std::ifstream file(CONCLAVE_SOURCE_DIR
-                     "/jepsen-style-tests/simulator/runner/regression_seeds.txt");
+  std::ifstream file(SourcePath("jepsen-style-tests/simulator/runner/regression_seeds.txt"));
   size_t seeds = 0;
   for (std::string line; std::getline(file, line);) {
     if (line.empty() || line.starts_with('#')) continue;

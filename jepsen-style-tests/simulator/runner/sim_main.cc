@@ -17,7 +17,7 @@
 #include <string>
 #include <vector>
 
-#include "base/seeded_bug.h"
+#include "base/seeded_bug_table.h"
 #include "client/ctl/help/option_help.h"
 #include "jepsen-style-tests/simulator/runner/mutants.h"
 #include "jepsen-style-tests/simulator/runner/result_json.h"
@@ -44,6 +44,8 @@ struct Arguments {
   std::vector<std::string> mutant;
   std::vector<std::string> workload;
   uint64_t kills = 3;
+  std::string killing_seeds;
+  bool update_killing_seeds = false;
   bool json = false;
   bool quiet = false;
 };
@@ -130,6 +132,28 @@ int RunMany(const Arguments& arguments) {
   return RunSwarm(settings).AllPassed() ? 0 : 1;
 }
 
+int RejectKillingSeeds(std::string_view why) {
+  fmt::print(stderr, "conclave-sim: --killing-seeds: {}\n", why);
+  return 2;
+}
+
+int KillMutants(const Arguments& arguments, MutantSettings settings) {
+  if (!arguments.killing_seeds.empty()) {
+    if (arguments.kills != 1) return RejectKillingSeeds("requires --kills 1");
+    const absl::StatusOr<KillingSeeds> stored = ReadKillingSeeds(arguments.killing_seeds);
+    if (!stored.ok()) return RejectKillingSeeds(std::string(stored.status().message()));
+    settings.stored = *stored;
+  }
+  const std::vector<MutantOutcome> outcomes = RunMutants(settings, arguments.json);
+  if (arguments.update_killing_seeds) {
+    const absl::Status written =
+        WriteKillingSeeds(arguments.killing_seeds, settings.stored, outcomes);
+    if (!written.ok()) return RejectKillingSeeds(std::string(written.message()));
+  }
+  const auto killed = [](const MutantOutcome& outcome) { return outcome.killed; };
+  return std::all_of(outcomes.begin(), outcomes.end(), killed) ? 0 : 1;
+}
+
 int Execute(const Arguments& arguments) {
   MutantSettings mutants{.first_seed = arguments.first_seed,
                          .seeds_max = arguments.seeds > 1 ? arguments.seeds : 2000,
@@ -137,12 +161,7 @@ int Execute(const Arguments& arguments) {
                          .jobs = arguments.jobs,
                          .bugs = {}};
   if (!ReadMutants(arguments, mutants)) return 2;
-  if (arguments.mutants) {
-    const std::vector<MutantOutcome> outcomes = RunMutants(mutants, arguments.json);
-    return std::all_of(outcomes.begin(), outcomes.end(), [](const auto& o) { return o.killed; })
-               ? 0
-               : 1;
-  }
+  if (arguments.mutants) return KillMutants(arguments, mutants);
   if (mutants.bugs.size() > 1) {
     fmt::print(stderr, "conclave-sim: --mutant: one at a time, but with --mutants\n");
     return 2;
@@ -182,6 +201,13 @@ void AddOptions(CLI::App& app, Arguments& arguments) {
   app.add_option("--kills", arguments.kills, "seeds to find for each mutant")
       ->check(CLI::PositiveNumber)
       ->needs(mutants);
+  CLI::Option* stored = app.add_option("--killing-seeds", arguments.killing_seeds,
+                                       "try each mutant's seed in this file first")
+                            ->check(CLI::ExistingFile)
+                            ->needs(mutants);
+  app.add_flag("--update-killing-seeds", arguments.update_killing_seeds,
+               "rewrite that file with the seeds that killed")
+      ->needs(stored);
   app.add_flag("--list-mutants", arguments.list_mutants, "the seeded bugs, and what finds them");
   CLI::Option* json = app.add_flag("--json", arguments.json, "results as JSON");
   app.add_flag("--quiet", arguments.quiet, "the verdict, and the trace if it failed")->needs(seed);

@@ -9,6 +9,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/seeded_bug.h"
+#include "base/seeded_bug_table.h"
 #include "jepsen-style-tests/simulator/runner/jobs.h"
 #include "jepsen-style-tests/simulator/runner/result_json.h"
 

@@ -3,7 +3,6 @@ conclave_test(sim_runner_test
   SOURCES jobs_test.cc nemesis_test.cc result_json_test.cc
   APART
   APART swarm_options_test.cc
-  APART run_test.cc
-  DEPS conclave_sim_runner_sim
+  APART run_test.cc mutants_test.cc
+  DEPS conclave_sim_runner_sim conclave_source_path
   LABELS sim)
-target_compile_definitions(sim_runner_test PRIVATE CONCLAVE_SOURCE_DIR="${PROJECT_SOURCE_DIR}")

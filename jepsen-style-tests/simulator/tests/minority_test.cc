@@ -8,7 +8,7 @@
 #include <tuple>
 #include <vector>
 
-#include "base/seeded_bug.h"
+#include "base/seeded_bug_table.h"
 #include "conclave/election.h"
 #include "jepsen-style-tests/simulator/tests/recipe_test.h"
 
