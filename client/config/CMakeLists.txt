@@ -11,9 +11,8 @@ conclave_test(client_config_test SOURCES config_test.cc conversion_test.cc DEPS 
 
 # <conclave/flags.h>
 conclave_library(conclave_client_flags SOURCES flags.cc DEPS conclave_client_config conclave_flags)
-conclave_test(client_flags_test SOURCES flags_test.cc DEPS conclave_client_flags conclave_client_threads SLOW_UNDER_TSAN)
+conclave_test(client_flags_test SOURCES flags_test.cc DEPS conclave_client_flags conclave_client_threads conclave_source_path SLOW_UNDER_TSAN)
 if(PROJECT_IS_TOP_LEVEL)
-  target_compile_definitions(client_flags_test PRIVATE CONCLAVE_SOURCE_DIR="${PROJECT_SOURCE_DIR}")
   # The code of docs/guides/feature-flags.md.
   add_executable(flag_snippets "${PROJECT_SOURCE_DIR}/client/examples/flag_snippets.cc")
   target_link_libraries(flag_snippets PRIVATE conclave_client_flags conclave_client_library)

@@ -5,6 +5,7 @@
 #include <iterator>
 #include <string>
 
+#include "base/source_path.h"
 #include "conclave/config.h"
 #include "gtest/gtest.h"
 
@@ -111,7 +112,7 @@ TEST(FlagValueTest, HoldsWhatCppHas) {
 
 // The document that the page shows does what the page says.
 TEST(FlagsTest, ThePageShowsAGoodDocument) {
-  std::ifstream stream(CONCLAVE_SOURCE_DIR "/docs/guides/feature-flags.md");
+  std::ifstream stream(SourcePath("docs/guides/feature-flags.md"));
   const std::string page(std::istreambuf_iterator<char>(stream), {});
   const std::string begin = "```json\n";
   const size_t from = page.find(begin) + begin.size();

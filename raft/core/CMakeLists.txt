@@ -32,10 +32,7 @@ conclave_test(raft_core_test
   ONE_THREAD LABELS unit main)
 conclave_test(raft_core_random_test SOURCES core_random_test.cc DEPS conclave_raft_core_testing ONE_THREAD LABELS unit main)
 conclave_test(raft_core_storm_bugs_test SOURCES storm_bugs_test.cc DEPS conclave_raft_core_testing_sim LABELS sim)
-conclave_test(raft_core_golden_test SOURCES golden_trace_test.cc DEPS conclave_raft_core_testing ONE_THREAD)
-if(TARGET raft_core_golden_test)
-  target_compile_definitions(raft_core_golden_test PRIVATE CONCLAVE_SOURCE_DIR="${PROJECT_SOURCE_DIR}")
-endif()
+conclave_test(raft_core_golden_test SOURCES golden_trace_test.cc DEPS conclave_raft_core_testing conclave_source_path ONE_THREAD)
 # With the seeded bugs, so that each test of a classical bug can show that it would notice it.
 conclave_test(raft_core_bugs_test
   SOURCES

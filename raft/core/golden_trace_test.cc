@@ -14,6 +14,7 @@
 #include <string>
 #include <vector>
 
+#include "base/source_path.h"
 #include "fmt/format.h"
 
 namespace conclave::raft {
@@ -26,7 +27,7 @@ using testing::HasSubstr;
 using testing::Not;
 using testing::SizeIs;
 
-const fs::path kFolder = fs::path(CONCLAVE_SOURCE_DIR) / "raft" / "core" / "golden";
+const fs::path kFolder = SourcePath("raft/core/golden");
 
 bool Updating() { return std::getenv("CONCLAVE_UPDATE_GOLDEN") != nullptr; }
 

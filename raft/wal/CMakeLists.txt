@@ -19,8 +19,7 @@ conclave_test(wal_test
     wal_round_trip_test.cc wal_test.cc replay_test.cc wal_failed_sync_test.cc
   APART wal_segments_test.cc
   APART wal_unreadable_test.cc
-  DEPS conclave_raft_wal SLOW_UNDER_TSAN LABELS unit main)
-target_compile_definitions(wal_test PRIVATE CONCLAVE_SOURCE_DIR="${PROJECT_SOURCE_DIR}")
+  DEPS conclave_raft_wal conclave_source_path SLOW_UNDER_TSAN LABELS unit main)
 conclave_test(wal_damage_test SOURCES wal_damage_test.cc DEPS conclave_raft_wal ONE_THREAD SHARDS 3)
 # The same code with the bugs that can be switched on.
 conclave_test(wal_seeded_bugs_test SOURCES wal_seeded_bugs_test.cc DEPS conclave_raft_wal_sim LABELS sim ONE_THREAD)

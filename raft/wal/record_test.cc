@@ -8,6 +8,7 @@
 
 #include "base/coding.h"
 #include "base/crc32c.h"
+#include "base/source_path.h"
 #include "raft/wal/segment.h"
 
 namespace conclave::raft {
@@ -113,7 +114,7 @@ TEST(RecordTest, NoPartOfAPayloadIsAPayload) {
 
 // The bytes of the example in wal-format.md: what stands in the first columns of its lines.
 std::string DocumentedExample() {
-  std::ifstream page(CONCLAVE_SOURCE_DIR "/docs/internals/wal-format.md");
+  std::ifstream page(SourcePath("docs/internals/wal-format.md"));
   std::string line, bytes;
   while (std::getline(page, line) && line != "## Example") continue;
   while (std::getline(page, line)) {

@@ -9,6 +9,7 @@
 #include <set>
 #include <string>
 
+#include "base/source_path.h"
 #include "server/pages/metrics_page.h"
 
 namespace conclave::server {
@@ -31,7 +32,7 @@ std::set<std::string> AllSeries() {
 
 // Names in the file that look like one of a member's series, whatever surrounds them.
 std::set<std::string> SeriesNamedIn(const std::string& file) {
-  std::ifstream stream(std::string(CONCLAVE_SOURCE_DIR "/") + file);
+  std::ifstream stream(SourcePath(file));
   const std::string text(std::istreambuf_iterator<char>(stream), {});
   const std::regex series(R"(\b(conclave|etcd|grpc_server|process|os_fd)_[a-z0-9_]+\b)");
   return {std::sregex_token_iterator(text.begin(), text.end(), series),

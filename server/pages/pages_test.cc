@@ -8,6 +8,7 @@
 #include <sstream>
 #include <string>
 
+#include "base/source_path.h"
 #include "server/pages/flags_page.h"
 #include "server/pages/metrics_page.h"
 
@@ -15,8 +16,7 @@ namespace conclave::server {
 namespace {
 
 void CompareOrWrite(const std::string& name, const std::string& page) {
-  const std::filesystem::path path =
-      std::filesystem::path(CONCLAVE_SOURCE_DIR) / "docs/reference" / name;
+  const std::filesystem::path path = SourcePath("docs/reference/" + name);
   if (std::getenv("CONCLAVE_UPDATE_PAGES") != nullptr) {
     std::ofstream(path) << page;
     return;
