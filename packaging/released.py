@@ -1,6 +1,7 @@
 """Checks that programs written against each released interface still build and run.
 
     python3 -m e2e released_programs released_programs_subproject released_programs_installed released_bindings released_bindings_old
+    python3 -m e2e released_pytest
 
 The programs are in jepsen-style-tests/e2e/compat/released/COMMIT. Ways:
   in-tree       runs them as our own build made them, and configures their projects without building them
@@ -8,6 +9,7 @@ The programs are in jepsen-style-tests/e2e/compat/released/COMMIT. Ways:
   installed     builds them with find_package and with pkg-config
   bindings      runs the C and Python programs with the current header and package
   old-bindings  runs them with their release's header and package, because users upgrade conclavectl separately
+  pytest        runs the users of the pytest fixtures, with the current plugin and with their release's
 """
 
 import argparse
@@ -21,7 +23,7 @@ from collections.abc import Callable
 
 from cluster.ports import reserve_ports
 from e2e.support import released_servers, releases
-from e2e.support.settings import BUILD, CTL
+from e2e.support.settings import BIN, BUILD, CTL
 from run import RUN_MAX_S, SOURCE, Installation, cluster_of, configure_and_build, run
 
 RELEASED = os.path.join(SOURCE, "jepsen-style-tests/e2e/compat/released")
@@ -31,10 +33,15 @@ LIBRARIES = {
     "437198c": ("libconclave_client_core.a", "libconclave_protos.a"),
     "0a9ce963": ("libconclave_client_core.a", "libconclave_protos.a"),
     "49524694": ("libconclave_client_core.a", "libconclave_protos.a"),
+    "e0efcbb0": ("libconclave_client_core.a", "libconclave_protos.a"),
 }
 INSTALLED_RELEASES = list(LIBRARIES)[1:]  # the first release installed nothing
 KIT_RELEASES = ("437198c", "0a9ce963")  # these have kit_program.cc
-BINDING_RELEASES = ("49524694",)  # these have lead.c and lead.py
+BINDING_RELEASES = ("49524694", "e0efcbb0")  # these have lead.c and lead.py
+PYTEST_RELEASES = ("e0efcbb0",)  # these have pytest_program.py
+PYTEST_PLUGIN = "jepsen-style-tests/tools/pytest-conclave"
+# The packages of pkg-config that each raft_program.cc needs.
+RAFT_PACKAGES = {"49524694": "conclave-raft", "e0efcbb0": "conclave-raft-testing,conclave-raft-tls"}
 FORMS = ("shared", "static")
 
 
@@ -117,20 +124,41 @@ def way_installed(build: str, folder: str) -> None:
         for program in builds_of(release, "kit_program", "conclave-testing"):
             run(program, timeout_s=RUN_MAX_S, environment={"LD_LIBRARY_PATH": installed.libraries})
     for release in releases.having(releases.RAFT):
-        for program in builds_of(release, "raft_program", "conclave-raft"):
+        for program in builds_of(release, "raft_program", RAFT_PACKAGES[release]):
             must_open_raft_data(release, program)
 
 
-def way_bindings(build: str, folder: str, old: bool = False) -> None:
-    """Runs the C and Python programs on the current conclavectl. With `old`, the header and the package come from the git history."""
+def must_run_bindings(build: str, folder: str, release: str, source: str) -> None:
+    """Runs a release's C and Python programs on the current conclavectl, with the header and the package of `source`."""
+    run("cc", "-std=c99", "-pedantic-errors", "-pthread", f"-I{source}/client/c", f"{RELEASED}/{release}/lead.c", "-o", f"{folder}/lead")
+    with cluster_of(build) as cluster:
+        for command in ([f"{folder}/lead"], [sys.executable, "-B", f"{RELEASED}/{release}/lead.py"]):
+            run(*command, cluster.endpoints[0], CTL, timeout_s=RUN_MAX_S, environment={"PYTHONPATH": f"{source}/client/python"})
+
+
+def way_bindings(build: str, folder: str) -> None:
+    """Runs the C and Python programs with the current header and package."""
     for release in BINDING_RELEASES:
-        source = f"{folder}/{release}" if old else SOURCE
-        if old:
-            released_servers.export(release, pathlib.Path(source), "client/c", "client/python")
-        run("cc", "-std=c99", "-pedantic-errors", "-pthread", f"-I{source}/client/c", f"{RELEASED}/{release}/lead.c", "-o", f"{folder}/lead")
-        with cluster_of(build) as cluster:
-            for command in ([f"{folder}/lead"], [sys.executable, "-B", f"{RELEASED}/{release}/lead.py"]):
-                run(*command, cluster.endpoints[0], CTL, timeout_s=RUN_MAX_S, environment={"PYTHONPATH": f"{source}/client/python"})
+        must_run_bindings(build, folder, release, SOURCE)
+
+
+def way_old_bindings(build: str, folder: str) -> None:
+    """Runs them with each release's header and package, from the git history. A later release's programs use only its additions."""
+    for count, release in enumerate(BINDING_RELEASES, 1):
+        released_servers.export(release, pathlib.Path(folder, release), "client/c", "client/python")
+        for written_for in BINDING_RELEASES[:count]:
+            must_run_bindings(build, folder, written_for, f"{folder}/{release}")
+
+
+def way_pytest(_build: str, folder: str) -> None:
+    """Runs each pytest_program.py on the current conclave-cluster and conclave-chaos, with the current plugin and with its release's."""
+    for release in PYTEST_RELEASES:
+        released_servers.export(release, pathlib.Path(folder, release), PYTEST_PLUGIN)
+        program = shutil.copy(f"{RELEASED}/{release}/pytest_program.py", folder)
+        for source in (SOURCE, f"{folder}/{release}"):
+            environment = {"PATH": f"{BIN}:{os.environ['PATH']}", "PYTHONPATH": f"{source}/{PYTEST_PLUGIN}", "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
+            run(sys.executable, "-B", "-m", "pytest", "-p", "pytest_conclave", "--strict-markers", f"--basetemp={folder}/tmp", program,
+                cwd=folder, environment=environment)
 
 
 WAYS: dict[str, Callable[[str, str], None]] = {
@@ -138,7 +166,8 @@ WAYS: dict[str, Callable[[str, str], None]] = {
     "subproject": way_subproject,
     "installed": way_installed,
     "bindings": way_bindings,
-    "old-bindings": lambda build, folder: way_bindings(build, folder, old=True),
+    "old-bindings": way_old_bindings,
+    "pytest": way_pytest,
 }
 
 

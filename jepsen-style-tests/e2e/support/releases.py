@@ -11,7 +11,13 @@ DATA = "data.tar.xz"  # see data.py there
 MANAGED = "managed.tar.xz"  # see managed.py
 RAFT = "raft.tar.xz"  # see raft_program.cc of the release
 # By commit, the oldest first.
-ARCHIVES = {"52b0e14": (DATA,), "437198c": (DATA,), "0a9ce963": (DATA, MANAGED), "49524694": (DATA, MANAGED, RAFT)}
+ARCHIVES = {
+    "52b0e14": (DATA,),
+    "437198c": (DATA,),
+    "0a9ce963": (DATA, MANAGED),
+    "49524694": (DATA, MANAGED, RAFT),
+    "e0efcbb0": (DATA, MANAGED, RAFT),
+}
 LATEST = list(ARCHIVES)[-1]
 
 
