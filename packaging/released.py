@@ -152,13 +152,13 @@ def way_old_bindings(build: str, folder: str) -> None:
 
 def way_pytest(_build: str, folder: str) -> None:
     """Runs each pytest_program.py on the current conclave-cluster and conclave-chaos, with the current plugin and with its release's."""
+    pytest = (sys.executable, "-B", "-m", "pytest", "-p", "pytest_conclave", "--strict-markers", f"--basetemp={folder}/tmp")
     for release in PYTEST_RELEASES:
         released_servers.export(release, pathlib.Path(folder, release), PYTEST_PLUGIN)
         program = shutil.copy(f"{RELEASED}/{release}/pytest_program.py", folder)
         for source in (SOURCE, f"{folder}/{release}"):
             environment = {"PATH": f"{BIN}:{os.environ['PATH']}", "PYTHONPATH": f"{source}/{PYTEST_PLUGIN}", "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
-            run(sys.executable, "-B", "-m", "pytest", "-p", "pytest_conclave", "--strict-markers", f"--basetemp={folder}/tmp", program,
-                cwd=folder, environment=environment)
+            run(*pytest, program, cwd=folder, environment=environment)
 
 
 WAYS: dict[str, Callable[[str, str], None]] = {

@@ -18,6 +18,7 @@ class UnavailableError(Exception):
 def fetched(description: pathlib.Path, command: list[str]) -> pathlib.Path:
     """Returns the directory with the packages that the file lists. `command` fetches them into its working directory.
     Raises UnavailableError."""
+
     def fetch(directory: pathlib.Path) -> None:
         shutil.copy(description, directory)
         if subprocess.run(command, cwd=directory, stdin=subprocess.DEVNULL, check=False).returncode != 0:

@@ -32,8 +32,12 @@ def having(archive: str) -> list[str]:
 
 
 def add_folder_option(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("--folder", type=lambda text: pathlib.Path(text).resolve(), default=FOLDER,
-                        help="holds a folder of archives for each release (default: the one in the repository)")
+    parser.add_argument(
+        "--folder",
+        type=lambda text: pathlib.Path(text).resolve(),
+        default=FOLDER,
+        help="holds a folder of archives for each release (default: the one in the repository)",
+    )
 
 
 def unpack(release: str, archive: str, directory: str, folder: pathlib.Path = FOLDER) -> None:

@@ -1,6 +1,6 @@
 """Evaluates flags with OpenFeature's own OFREP provider, which it installs from PyPI into the user's cache.
 
-    python3 -m e2e ofrep_provider
+python3 -m e2e ofrep_provider
 """
 
 import hashlib
@@ -21,6 +21,7 @@ PACKAGES = ("openfeature-provider-ofrep==0.3.0", "openfeature-sdk==0.11.0", "req
 
 def install() -> None:
     """Makes the packages importable. Installs them unless the cache has these versions."""
+
     def fetch(venv: pathlib.Path) -> None:
         subprocess.run([sys.executable, "-m", "venv", venv], check=True)
         subprocess.run([venv / "bin/pip", "install", "--quiet", "--disable-pip-version-check", *PACKAGES], check=True)
@@ -57,10 +58,8 @@ def evaluate(tool: Tool, cluster: Cluster) -> None:
     assert set(split) == {True, False}
     assert split == [json.loads(tool.run("flag", "eval", "split", "--targeting-key", user, "-w", "json"))["value"] for user in users]
 
-    numbers = {"count": {"variants": {"few": 3, "many": 9}, "defaultVariant": "few"},
-               "ratio": {"variants": {"all": 1.0}, "defaultVariant": "all"}}
-    tool.run("config", "publish", tool.file("numbers.json", {"flags": numbers}),
-             tool.file("numbers@eu.json", {"flags": {"count": {"defaultVariant": "many"}}}))
+    numbers = {"count": {"variants": {"few": 3, "many": 9}, "defaultVariant": "few"}, "ratio": {"variants": {"all": 1.0}, "defaultVariant": "all"}}
+    tool.run("config", "publish", tool.file("numbers.json", {"flags": numbers}), tool.file("numbers@eu.json", {"flags": {"count": {"defaultVariant": "many"}}}))
     headers["Conclave-Config"] = "numbers"
     assert (client.get_integer_value("count", 0), client.get_float_value("ratio", 0.5)) == (3, 1.0)
     headers["Conclave-Layers"] = "eu"

@@ -58,11 +58,17 @@ def recent_go() -> str:
 
 def build(name: str) -> str:
     """Builds the program of this name unless it exists, and returns its path. Raises OSError or CalledProcessError."""
+
     def compile_in(directory: pathlib.Path) -> None:
         (directory / "go.mod").write_text(f"module {name}\n\ngo 1.24\n\nrequire {MODULES[name]} {VERSION}\n", encoding="utf-8")
         environment = {variable: value for variable, value in os.environ.items() if variable != "GOROOT"}
-        subprocess.run([recent_go(), "build", "-mod=mod", "-buildvcs=false", "-o", name, MODULES[name]], cwd=directory,
-                       env=environment | {"GOTOOLCHAIN": "local"}, stdout=sys.stderr, check=True)
+        subprocess.run(
+            [recent_go(), "build", "-mod=mod", "-buildvcs=false", "-o", name, MODULES[name]],
+            cwd=directory,
+            env=environment | {"GOTOOLCHAIN": "local"},
+            stdout=sys.stderr,
+            check=True,
+        )
 
     return str(user_cache.cached_tool(f"{name}-{VERSION}", compile_in) / name)
 
