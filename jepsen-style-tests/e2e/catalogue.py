@@ -224,7 +224,8 @@ add("packaging_service", "e2e", "packaging/run", tools="deb-systemd-helper", arg
 add("packaging_parsers", "e2e packaging", "packaging/dependencies", tools="cmake ninja pkg-config", arguments="parsers")
 add("released_managed", "e2e", "e2e.compat.released.managed", f"{CTL} conclave-backup conclave-snapshot")
 add("released_programs", "e2e packaging", "packaging/released",
-    f"{CTL} released-52b0e14 released-437198c released-437198c-kit released-0a9ce963 released-0a9ce963-kit released-49524694 released-49524694-raft",
+    f"{CTL} released-52b0e14 released-437198c released-437198c-kit released-0a9ce963 released-0a9ce963-kit "
+    "released-49524694 released-49524694-raft released-e0efcbb0 released-e0efcbb0-raft",
     "cmake ninja", arguments="in-tree")
 add("released_bindings", "e2e", "packaging/released", CTL, "cc", arguments="bindings")
 
@@ -280,10 +281,11 @@ add("packaging_conda", "e2e slow full load packaging", "packaging/dependencies",
 for way in ("subproject", "installed"):
     add(f"released_programs_{way}", "e2e slow full load packaging", "packaging/released", CTL, "cmake ninja pkg-config", arguments=way)
 add_variant("released_bindings_old", "e2e full", "released_bindings", tools="cc git", arguments="old-bindings")
+add("released_pytest", "e2e full", "packaging/released", f"{CHAOS} conclavectl conclave-cluster", "git", arguments="pytest", io_threads=True)
 # The first run of these builds the server of an earlier release.
 OLD_SERVER = "git cmake ninja protoc"
 add("released_mixed", "e2e slow full load", "e2e.compat.released.mixed", "conclave conclave-crash-load conclave-chaos-clients", OLD_SERVER)
-for release in ("437198c", "0a9ce963"):
+for release in ("437198c", "0a9ce963", "49524694"):
     add_variant(f"released_mixed_{release}", "e2e slow full load", "released_mixed", arguments=f"--previous {release}")
 add("rollout_upgrade", "e2e slow full load", "e2e.compat.released.rollout_upgrade", CTL, OLD_SERVER)
 add("response_memory", "e2e full load", "e2e.api.response_memory_test", SERVER, "protoc")
