@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Tests that .ci/summary finds every kind of skip in the reports of a real ctest."""
+"""Tests that .ci/summary finds every kind of skip, and counts the cases, in the reports of a real ctest."""
 
 import pathlib
 import subprocess
@@ -16,22 +16,24 @@ unittest.main()
 """
 
 
-def summarise(script):
+def summarise(script, *options):
     with tempfile.TemporaryDirectory() as name:
         folder = pathlib.Path(name)
         (folder / "one.py").write_text(script)
         (folder / "CTestTestfile.cmake").write_text(
             f'add_test(one "{sys.executable}" one.py)\nset_tests_properties(one PROPERTIES SKIP_RETURN_CODE 77)\n')
-        subprocess.run(["ctest", "--output-junit", "dev.xml"], cwd=folder, check=True, capture_output=True)
-        done = subprocess.run([SUMMARY, folder / "dev.xml"], capture_output=True, text=True, check=False)
-        return done.returncode, done.stdout
+        subprocess.run(["ctest", "--output-junit", "dev.xml"], cwd=folder, check=False, capture_output=True)
+        (folder / "cmake").mkdir()
+        (folder / "cmake/test_costs.txt").write_text("# a comment\none 50\nother 20\n")
+        done = subprocess.run([SUMMARY, *options, folder], cwd=folder, capture_output=True, text=True, check=False)
+        return done.returncode, (folder / "cmake/test_costs.txt").read_text() if options else done.stdout
 
 
 class SummaryTest(unittest.TestCase):
     def test_a_test_that_skips_nothing_passes(self):
         status, said = summarise(r"import os; os.write(1, b'3 records were skipped <\x1b\x00\xff>')")
         self.assertEqual(0, status)
-        self.assertRegex(said, r"s  one \(dev\)\nNo test was skipped.\n$")
+        self.assertRegex(said, r"s  one \(dev\)\nNo test was skipped.\n")
 
     def test_every_kind_of_skip_is_listed(self):
         for script, listed in (
@@ -44,7 +46,22 @@ class SummaryTest(unittest.TestCase):
             with self.subTest(script=script):
                 status, said = summarise(script)
                 self.assertEqual(77, status)
-                self.assertTrue(said.endswith(f"Skipped:\n  one (dev): {listed}\n"), said)
+                self.assertIn(f"Skipped:\n  one (dev): {listed}\n", said)
+
+    def test_counts_only_the_cases_and_seeds_that_passed(self):
+        for script, cases, seeds, entries in (
+            ("print('done')", 1, 0, 1),
+            ("print('[  PASSED  ] 1234 tests.')", "1,234", 0, 1),
+            (UNITTEST, 1, 0, 1),
+            ("print('seeds                  100')", 1, 100, 1),
+            ("print('[  PASSED  ] 7 tests.\\nseeds                  100'); raise SystemExit(1)", 0, 0, 0),
+        ):
+            with self.subTest(script=script):
+                self.assertIn(f"Passed: {cases} test cases and {seeds} simulator seeds, in {entries} of 1 ", summarise(script)[1])
+
+    def test_only_a_test_that_passed_changes_its_cost(self):
+        self.assertEqual((0, "# a comment\nother 20\n"), summarise("pass", "--costs"))
+        self.assertEqual((0, "# a comment\none 50\nother 20\n"), summarise("raise SystemExit(1)", "--costs"))
 
 
 if __name__ == "__main__":

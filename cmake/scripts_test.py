@@ -71,6 +71,32 @@ class CompileTest(InFolder):
         self.assertEqual(self.execute("three/a", check=False).returncode, 5)
         self.assertIn("/var/lib/dpkg/status", self.execute("ninja", "-C", "three", "-t", "deps").stdout)
 
+    def test_a_clone_at_another_path_shares_joined_objects_until_a_source_changes(self):
+        for compiler, flags in (("clang++-19", "-Xclang -fno-pch-timestamp"), ("g++", "")):
+            for clone, status in (("one", 3), ("a/longer path", 3), ("three", 4)):
+                root = self.folder / compiler / clone
+                (root / "src").mkdir(parents=True)
+                (root / "CMakeLists.txt").write_text(
+                    "cmake_minimum_required(VERSION 3.25)\nproject(p CXX)\nadd_executable(a src/a.cc src/b.cc)\n"
+                    "set_target_properties(a PROPERTIES UNITY_BUILD ON)\ntarget_precompile_headers(a PRIVATE <stdio.h>)\n"
+                )
+                (root / "src/a.cc").write_text("int F();\nint main() { puts(__FILE__); return F(); }")
+                (root / "src/b.cc").write_text(f"int F() {{ return {status}; }}")
+                build = root / "build/dev"
+                options = [f"-DCMAKE_CXX_COMPILER={compiler}", f"-DCMAKE_CXX_FLAGS={flags}"]
+                self.execute("cmake", "-GNinja", root, "-B", build, *options, f"-DCMAKE_CXX_COMPILER_LAUNCHER={CMAKE}/compile;{root};ccache")
+                time.sleep(1.1)
+                self.execute("ninja", "-C", build, f"CMakeFiles/a.dir/cmake_pch.hxx.{'gch' if compiler == 'g++' else 'pch'}")
+                time.sleep(1.1)
+                self.execute("ccache", "--zero-stats")
+                self.execute("ninja", "-C", build)
+                self.assertEqual("direct_cache_hit\t1" in self.execute("ccache", "--print-stats").stdout, clone == "a/longer path")
+                done = self.execute(build / "a", check=False)
+                self.assertEqual((done.returncode, done.stdout), (status, "src/a.cc\n"))
+                self.assertIn("no work to do", self.execute("ninja", "-C", build).stdout)
+                (root / "src/b.cc").touch()
+                self.assertIn("Building", self.execute("ninja", "-C", build, "-n").stdout)
+
 
 class SourceMarksTest(InFolder):
     def test_only_a_new_or_lost_mark_reruns_cmake(self):
@@ -100,7 +126,7 @@ class VersionTest(InFolder):
 
     def commit_of(self, source):
         self.execute("cmake", f"-DSOURCE_DIR={source}", "-DVERSION=1.2.3", f"-DOUTPUT={self.output}", "-P", source / "cmake/write_version.cmake")
-        return re.search(r'ConclaveCommit\(\) { return "(.*)"', self.output.read_text())[1]
+        return re.search(r'"conclave-commit:(.*)"', self.output.read_text())[1]
 
     def test_the_file_changes_only_with_the_checkout(self):
         self.assertEqual(self.commit_of(self.folder), self.head)

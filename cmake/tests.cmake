@@ -3,21 +3,34 @@
 #   main                   tier 1 too; a test without main, full or timing runs in tiers 2 and 3
 #   full                   tier 3 only
 #   timing                 tier 3 only: it checks real latency, and runs alone
-#   load                   it keeps the machine busy, and runs alone
+#   alone                  its checks bound a gap in real time, so no other test runs beside it
+#   load                   it keeps the machine busy, so few such tests run at once
+#   fixed_ports            it listens on the ports of a release's data, so only one such test runs at a time
 #   slow                   with `full`, its time limit is two hours instead of 20 minutes
-# .ci/parts divides the tests among the parts of tier 3.
+#   covered                tier 3 omits it, because another test there does the same and more
+# conclave_add_test adds the label of its group in tier 3: release, models, timing or platforms.
 
-# Targets that build what the tests need: the unit tests, those of them that CI runs under ASan, without it and under TSan, those that
-# only tier 3 runs under TSan, all other tests, and the tests of tier 1.
+# Targets that build what the tests need: the unit tests, those of them that CI runs under ASan, without it and under TSan, the tests
+# on the simulator, all other tests with their programs, and the tests of tier 1.
 if(PROJECT_IS_TOP_LEVEL)
   add_custom_target(unit_tests)
   add_custom_target(asan_tests)
   add_custom_target(unsanitized_tests)
   add_dependencies(unit_tests asan_tests unsanitized_tests)
   add_custom_target(thread_tests)
-  add_custom_target(slow_thread_tests)
+  add_custom_target(simulator_tests)
   add_custom_target(system_tests)
   add_custom_target(main_tests)
+
+  # Most tests of real processes wait, so scripts/test runs more tests than there are cores. These slots limit the others.
+  cmake_host_system_information(RESULT CONCLAVE_BUSY_SLOTS QUERY NUMBER_OF_LOGICAL_CORES)
+  math(EXPR CONCLAVE_BUSY_SLOTS "${CONCLAVE_BUSY_SLOTS} + 1")
+  set(CTEST_RESOURCE_SPEC_FILE "${PROJECT_BINARY_DIR}/test-resources.json")
+  file(CONFIGURE OUTPUT "${CTEST_RESOURCE_SPEC_FILE}" CONTENT
+    [[{"version": {"major": 1, "minor": 0}, "local": [{"busy": [{"id": "0", "slots": ${CONCLAVE_BUSY_SLOTS}}]}]}]])
+
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS "${CMAKE_CURRENT_LIST_DIR}/test_costs.txt")
+  file(STRINGS "${CMAKE_CURRENT_LIST_DIR}/test_costs.txt" CONCLAVE_TEST_COSTS REGEX "^[^#]")
 endif()
 
 # The thread sanitizer keeps a list of the addresses that it has reported, suppressed ones too, and reads it through each time:
@@ -26,10 +39,10 @@ set(CONCLAVE_SANITIZER_ENVIRONMENT
   "TSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/cmake/tsan.supp:suppress_equal_addresses=0"
   "LSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/cmake/lsan.supp:print_suppressions=0")
 
-# conclave_add_test(<name> LABELS label ... [COST seconds] [ENVIRONMENT NAME=value ...] [NEEDS target ...] COMMAND program argument ...):
-# a ctest entry. NEEDS are the other programs that it runs. Tests with a high COST start first. A test that cannot run here exits with 77.
+# conclave_add_test(<name> LABELS label ... [ENVIRONMENT NAME=value ...] [NEEDS target ...] COMMAND program argument ...):
+# a ctest entry. NEEDS are the other programs that it runs. A test that cannot run here exits with 77.
 function(conclave_add_test name)
-  cmake_parse_arguments(ARG "" "COST" "LABELS;ENVIRONMENT;NEEDS;COMMAND" ${ARGN})
+  cmake_parse_arguments(ARG "" "" "LABELS;ENVIRONMENT;NEEDS;COMMAND" ${ARGN})
   add_test(NAME ${name} COMMAND ${ARG_COMMAND})
   if("main" IN_LIST ARG_LABELS)
     list(GET ARG_COMMAND 0 program)
@@ -39,21 +52,60 @@ function(conclave_add_test name)
       endif()
     endforeach()
   endif()
+  conclave_add_group_label(ARG_LABELS)
   # The time limit only ends a test that hangs. It must never fail a test on a slow machine.
   set_tests_properties(${name} PROPERTIES
     LABELS "${ARG_LABELS}" ENVIRONMENT "${ARG_ENVIRONMENT}" SKIP_RETURN_CODE 77 TIMEOUT 1200)
   if("slow" IN_LIST ARG_LABELS AND "full" IN_LIST ARG_LABELS)
     set_tests_properties(${name} PROPERTIES TIMEOUT 7200)
   endif()
-  if(ARG_COST)
-    set_tests_properties(${name} PROPERTIES COST ${ARG_COST})
+  conclave_schedule_test(${name} ${ARG_LABELS})
+endfunction()
+
+# conclave_add_group_label(<variable>): adds the label of the test's group in tier 3 to the list of labels in the variable.
+function(conclave_add_group_label variable)
+  set(labels ${${variable}})
+  if("timing" IN_LIST labels OR "covered" IN_LIST labels OR CONCLAVE_SANITIZE)
+    return()
+  elseif("full" IN_LIST labels AND "packaging" IN_LIST labels)
+    set(group platforms)
+  elseif("full" IN_LIST labels AND NOT "e2e" IN_LIST labels)
+    set(group models)
+  else()
+    set(group release)
   endif()
-  if("load" IN_LIST ARG_LABELS OR "timing" IN_LIST ARG_LABELS)
+  set(${variable} ${labels} ${group} PARENT_SCOPE)
+endfunction()
+
+# conclave_schedule_test(<name> <label>...): tells CTest when to start the test, and which tests may run beside it.
+function(conclave_schedule_test name)
+  set(labels ${ARGN})
+  if(";${CONCLAVE_TEST_COSTS}" MATCHES ";${name} ([0-9]+)")
+    set(cost ${CMAKE_MATCH_1})
+  elseif("slow" IN_LIST labels AND "full" IN_LIST labels)
+    set(cost 600)
+  else()
+    set(cost 1)
+  endif()
+  if("alone" IN_LIST labels OR "timing" IN_LIST labels)
+    # A test that runs alone goes first, while tier 2 still has compilers to use the idle cores.
+    math(EXPR cost "${cost} + 100000")
     set_tests_properties(${name} PROPERTIES RUN_SERIAL TRUE)
+  elseif("load" IN_LIST labels AND "full" IN_LIST labels)
+    # Many of these have short TTLs, so only tests that wait run beside them.
+    set_tests_properties(${name} PROPERTIES RESOURCE_GROUPS busy:${CONCLAVE_BUSY_SLOTS})
+  elseif("load" IN_LIST labels OR NOT "script" IN_LIST labels)
+    set_tests_properties(${name} PROPERTIES RESOURCE_GROUPS busy:1)
+  endif()
+  set_tests_properties(${name} PROPERTIES COST ${cost})
+  if("fixed_ports" IN_LIST labels)
+    set_tests_properties(${name} PROPERTIES RESOURCE_LOCK fixed_ports)
+  elseif("platforms" IN_LIST labels)  # `cmake --install` and cpack write into the build folder
+    set_tests_properties(${name} PROPERTIES RESOURCE_LOCK installation)
   endif()
 endfunction()
 
-# conclave_test(<name> SOURCES a_test.cc ... [APART b_test.cc ...] DEPS lib ... [LABELS unit] [COST seconds] [SHARDS n]
+# conclave_test(<name> SOURCES a_test.cc ... [APART b_test.cc ...] DEPS lib ... [LABELS unit] [SHARDS n]
 # [FULL_SHARDS n] [ONE_THREAD | SLOW_UNDER_TSAN] [ASAN]): a GoogleTest program and its ctest entry, or n entries that share its tests.
 #   APART             starts another unit of joined sources (cmake/joined_sources.cmake)
 #   FULL_SHARDS       its Full suites take many minutes, so n entries with the label `slow` share them
@@ -62,7 +114,7 @@ endfunction()
 #   ASAN              tier 2 runs it under ASan instead of on the dev build. Tier 3 runs all unit tests under ASan
 # Suites whose names end in Timing or Full get entries of their own, <name>_timing and <name>_full, with that label.
 function(conclave_test name)
-  cmake_parse_arguments(ARG "ONE_THREAD;SLOW_UNDER_TSAN;ASAN" "COST;SHARDS;FULL_SHARDS" "SOURCES;DEPS;LABELS" ${ARGN})
+  cmake_parse_arguments(ARG "ONE_THREAD;SLOW_UNDER_TSAN;ASAN" "SHARDS;FULL_SHARDS" "SOURCES;DEPS;LABELS" ${ARGN})
   if(NOT PROJECT_IS_TOP_LEVEL OR (ARG_ONE_THREAD AND CONCLAVE_SANITIZE STREQUAL thread))
     return()
   endif()
@@ -74,7 +126,9 @@ function(conclave_test name)
   if(NOT ARG_LABELS)
     set(ARG_LABELS unit)
   endif()
-  if(NOT "unit" IN_LIST ARG_LABELS)
+  if("sim" IN_LIST ARG_LABELS)
+    add_dependencies(simulator_tests ${name})
+  elseif(NOT "unit" IN_LIST ARG_LABELS)
     add_dependencies(system_tests ${name})
   else()
     if(ARG_ASAN)
@@ -83,15 +137,13 @@ function(conclave_test name)
     else()
       add_dependencies(unsanitized_tests ${name})
     endif()
-    if(ARG_SLOW_UNDER_TSAN)
-      add_dependencies(slow_thread_tests ${name})
-    elseif(NOT ARG_ONE_THREAD)
+    if(NOT ARG_SLOW_UNDER_TSAN AND NOT ARG_ONE_THREAD)
       add_dependencies(thread_tests ${name})
       list(APPEND ARG_LABELS threads)
     endif()
   endif()
 
-  conclave_add_shards(${name} SHARDS ${ARG_SHARDS} LABELS ${ARG_LABELS} COST ${ARG_COST} COMMAND ${name} --gtest_filter=-*Timing.*:*Full.*)
+  conclave_add_shards(${name} SHARDS ${ARG_SHARDS} LABELS ${ARG_LABELS} COMMAND ${name} --gtest_filter=-*Timing.*:*Full.*)
   conclave_has_suite(Timing found ${ARG_SOURCES})
   if(found)
     conclave_add_shards(${name}_timing LABELS timing COMMAND ${name} --gtest_filter=*Timing.*)
@@ -106,10 +158,10 @@ function(conclave_test name)
   endif()
 endfunction()
 
-# conclave_add_shards(<name> [SHARDS n] LABELS label ... [COST seconds] COMMAND program argument ...): a ctest entry for a GoogleTest
+# conclave_add_shards(<name> [SHARDS n] LABELS label ... COMMAND program argument ...): a ctest entry for a GoogleTest
 # program, or the entries <name>_1 to <name>_n that share its tests.
 function(conclave_add_shards name)
-  cmake_parse_arguments(ARG "" "SHARDS;COST" "LABELS;COMMAND" ${ARGN})
+  cmake_parse_arguments(ARG "" "SHARDS" "LABELS;COMMAND" ${ARGN})
   if(NOT ARG_SHARDS)
     set(ARG_SHARDS 1)
   endif()
@@ -119,7 +171,7 @@ function(conclave_add_shards name)
       set(entry ${name}_${shard})
     endif()
     math(EXPR index "${shard} - 1")
-    conclave_add_test(${entry} LABELS ${ARG_LABELS} COST ${ARG_COST}
+    conclave_add_test(${entry} LABELS ${ARG_LABELS}
       ENVIRONMENT ${CONCLAVE_SANITIZER_ENVIRONMENT} GTEST_TOTAL_SHARDS=${ARG_SHARDS} GTEST_SHARD_INDEX=${index}
       COMMAND ${ARG_COMMAND})
   endforeach()

@@ -26,6 +26,10 @@ endif()
 file(CONFIGURE OUTPUT "${OUTPUT}" @ONLY CONTENT [[
 #include "base/version.h"
 
+// The size is fixed and the array is not constant, so that the commit changes no other byte of a program's code or data.
+// The test records leave out these bytes (.ci/inputs.py).
+char conclave_commit_mark[32] = "conclave-commit:@commit@";
+
 std::string_view conclave::ConclaveVersion() { return "@VERSION@"; }
-std::string_view conclave::ConclaveCommit() { return "@commit@"; }
+std::string_view conclave::ConclaveCommit() { return conclave_commit_mark + 16; }
 ]])

@@ -24,7 +24,7 @@ block()
   if(CONCLAVE_SANITIZE AND CMAKE_CXX_COMPILER_ID STREQUAL GNU)
     # The runtime must precede the preloaded fault library. And as a shared library beside ASan, UBSan ignores the option log_path.
     target_link_options(conclave PRIVATE -static-libasan -static-libubsan -static-libtsan)
-    conclave_add_test(sanitized_server LABELS e2e full load ENVIRONMENT ${CONCLAVE_SANITIZER_ENVIRONMENT} PYTHONDONTWRITEBYTECODE=1
+    conclave_add_test(sanitized_server LABELS e2e full alone ENVIRONMENT ${CONCLAVE_SANITIZER_ENVIRONMENT} PYTHONDONTWRITEBYTECODE=1
       COMMAND ${CONCLAVE_PYTHON} "${e2e}" --bin "${PROJECT_SOURCE_DIR}/build/release/bin" --server $<TARGET_FILE:conclave> sanitized_server)
   endif()
 endblock()

@@ -43,13 +43,13 @@ jobs:
           fetch-depth: 0 # the history must contain the merge base, and the releases
           persist-credentials: false
 
-      - name: Restore the caches of ccache and clang-tidy
+      - name: Restore ccache, and the records of the lint and the tests
         id: cache
         uses: actions/cache/restore@v5
         with:
           path: |
             ~/.cache/ccache
-            ~/.cache/conclave-lint
+            ~/.cache/conclave
           key: debian-12-${{ github.run_id }}-${{ github.run_attempt }}
           restore-keys: debian-12-
 
@@ -64,7 +64,7 @@ jobs:
         with:
           path: |
             ~/.cache/ccache
-            ~/.cache/conclave-lint
+            ~/.cache/conclave
           key: ${{ steps.cache.outputs.cache-primary-key }}
 
       - name: Upload the test reports

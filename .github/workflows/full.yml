@@ -1,4 +1,4 @@
-# Runs tier 3 of the tests every week, with one job for each part. docs/internals/testing.md describes the parts.
+# Runs tier 3 of the tests every week, with one job for each group. docs/internals/testing.md describes the groups.
 name: Tier 3
 
 on:
@@ -10,7 +10,7 @@ permissions:
   contents: read
 
 jobs:
-  parts:
+  groups:
     runs-on: ubuntu-24.04
     outputs:
       names: ${{ steps.list.outputs.names }}
@@ -20,19 +20,19 @@ jobs:
           persist-credentials: false
       - id: list
         shell: bash
-        run: bash scripts/test --parts | cut -d ' ' -f 1 | jq -Rrn '"names=" + ([inputs] | tojson)' >>"$GITHUB_OUTPUT"
+        run: bash scripts/test --groups | cut -d ' ' -f 1 | jq -Rrn '"names=" + ([inputs] | tojson)' >>"$GITHUB_OUTPUT"
 
   test:
-    needs: parts
+    needs: groups
     strategy:
       fail-fast: false
       matrix:
-        part: ${{ fromJSON(needs.parts.outputs.names) }}
+        group: ${{ fromJSON(needs.groups.outputs.names) }}
     runs-on: ubuntu-24.04
-    timeout-minutes: 180
+    timeout-minutes: 360
     container:
       image: debian:12
-      # Some parts mount file systems and create network namespaces. ci.yml explains the other options.
+      # Some tests mount file systems and create network namespaces. ci.yml explains the other options.
       options: --privileged --init --sysctl net.ipv6.conf.all.disable_ipv6=0 --shm-size 2g
     env:
       LANG: C.UTF-8
@@ -49,10 +49,10 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
-      - run: scripts/test --full ${{ matrix.part }}
+      - run: scripts/test --full ${{ matrix.group }}
       - if: ${{ !cancelled() }}
         uses: actions/upload-artifact@v6
         with:
-          name: test-reports-${{ matrix.part }}-${{ github.run_attempt }}
+          name: test-reports-${{ matrix.group }}-${{ github.run_attempt }}
           path: build/test-reports
           retention-days: 14

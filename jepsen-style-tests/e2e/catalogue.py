@@ -26,7 +26,6 @@ class Test:
     arguments: str = ""  # {bin} is the folder of the programs, and {fresh_seed} a random number
     without: str = ""  # an earlier test of the same module; the cases that it selects with -k do not run again
     environment: str = ""  # NAME=value
-    cost: int = 0  # seconds; CTest starts the costly tests first
     skips: bool = False  # a missing tool skips the test instead of failing it
     old_kernel: bool = False  # system calls that Linux 5.10 lacks fail
     io_threads: bool = False  # the servers that inherit the test's environment have two I/O threads
@@ -48,7 +47,7 @@ def add(name: str, labels: str, module: str, programs: str = "", tools: str = ""
 
 def add_variant(name: str, labels: str, of: str, **changes: Any) -> None:
     """Adds a test that runs the module of an earlier one. The label `timing` implies --timing."""
-    add(**dataclasses.asdict(TESTS[of]) | {"name": name, "labels": labels, "cost": 0} | changes)
+    add(**dataclasses.asdict(TESTS[of]) | {"name": name, "labels": labels} | changes)
 
 
 def add_scenario(name: str, labels: str, arguments: str, programs: str, tools: str = "") -> None:
@@ -64,6 +63,7 @@ NGINX = "/usr/sbin/nginx"
 LIFETIME = "conclavectl conclave-backup conclave-snapshot conclave-candidate"
 CHROMIUM = "chromium|google-chrome"
 
+# fmt: off
 # ---- tier 1: one test of each main use. These need no Python package but PyYAML ----
 
 add("tutorial", "e2e main", "e2e.client.tutorial_test", CTL)
@@ -95,16 +95,16 @@ add("build_scripts_test", "unit", "cmake/scripts_test", tools="cmake ccache clan
 
 # ---- tier 2: real processes ----
 
-add("differential", "e2e", "e2e.compat.differential.comparison", SERVER, f"{ETCD} openssl", cost=60)
-add("released", "e2e", "e2e.compat.released.old_data", SERVER, "etcdctl protoc")
+add("differential", "e2e", "e2e.compat.differential.comparison", SERVER, f"{ETCD} openssl")
+add("released", "e2e fixed_ports", "e2e.compat.released.old_data", SERVER, "etcdctl protoc")
 add("services", "e2e load", "e2e.client.services.recipes", "conclave conclave-client-driver", "etcd etcdctl")
 add("services_following", "e2e", "e2e.client.services.following", f"{CTL} conclave-snapshot conclave-client-driver")
 add("fleet_restart", "e2e", "e2e.client.services.fleet_restart", f"{CTL} conclave-fleet")
-add_variant("fleet_restart_large", "e2e full load", "fleet_restart", arguments="--instances 1500 --restarts 2")
-add("config_formats", "e2e", "e2e.client.config.formats_test", CTL, cost=3)
-add("config_layers", "e2e", "e2e.client.config.layers_test", CTL, cost=5)
+add_variant("fleet_restart_large", "e2e full alone", "fleet_restart", arguments="--instances 1500 --restarts 2")
+add("config_formats", "e2e", "e2e.client.config.formats_test", CTL)
+add("config_layers", "e2e", "e2e.client.config.layers_test", CTL)
 add("dynamic_config", "e2e", "e2e.client.config.readers",
-    f"{CTL} conclave-config-readers examples/limits examples/snippets examples/config_snippets examples/flag_snippets", cost=30)
+    f"{CTL} conclave-config-readers examples/limits examples/snippets examples/config_snippets examples/flag_snippets")
 add("config_commands", "e2e", "e2e.client.config.commands_test", CTL, "etcd git")
 add("config_mistakes", "e2e", "e2e.client.config.mistakes_test", CTL)
 add("config_schemas", "e2e", "e2e.client.config.schemas_test", CTL, "git")
@@ -122,9 +122,9 @@ add("feature_flags", "e2e", "e2e.client.config.flags_test", CTL, "curl")
 add("console_server", "e2e", "e2e.api.console.server_test", SERVER, f"{NGINX} openssl")
 add("config_http", "e2e", "e2e.client.config.http_test", CTL, "curl openssl")
 ZOOKEEPER = "e2e.compat.zookeeper"
-add("zookeeper_protocol", "e2e", f"{ZOOKEEPER}.protocol", SERVER, cost=12)
+add("zookeeper_protocol", "e2e", f"{ZOOKEEPER}.protocol", SERVER)
 add_scenario("crash", "", "crash --exchange {bin}/conclave --retry-within 60", "conclave-crash-load")
-add("instructions_short", "e2e load", "benchmarks.instructions", BENCH, "valgrind", arguments="--short")
+add("instructions_short", "e2e alone", "benchmarks.instructions", BENCH, "valgrind", arguments="--short")
 add("ctl_guard", "e2e", "e2e.client.ctl.guard_test", "conclave-guard-player")
 for topic, tools in {"run": "", "wait": "", "token": "", "terminal": "etcd protoc zsh fish", "mirror": "protoc", "usability": "etcd"}.items():
     add(f"ctl_{topic}", "e2e", f"e2e.client.ctl.{topic}_test", CTL, tools)
@@ -201,7 +201,7 @@ add("cluster_production", "e2e", "e2e.tools.cluster.production_test", f"{CTL} co
 add("cluster_pytest", "e2e", "e2e.tools.cluster.pytest_fixtures", f"{CHAOS} conclavectl conclave-cluster")
 add("chaos_link_faults", "e2e", "e2e.tools.chaos.link_faults_test", "conclave conclave-links", "protoc openssl")
 add("chaos_security", "e2e load", "e2e.tools.chaos.security_test", f"{CHAOS} conclavectl", "openssl")
-add("replicas", "e2e load", "e2e.faults.replicas", f"{CTL} conclave-links libconclave_faults.so", "protoc", cost=30)
+add("replicas", "e2e load", "e2e.faults.replicas", f"{CTL} conclave-links libconclave_faults.so", "protoc")
 add("bench_smoke", "e2e load", "benchmarks.smoke", BENCH, old_kernel=True)
 add("chaos", "e2e load", "e2e.tools.chaos.whole_test", f"{CHAOS} examples/worker")
 add("chaos_service", "e2e", "e2e.tools.chaos.service_test", CHAOS, without="chaos_lost_lease")
@@ -217,12 +217,12 @@ add_scenario("damage", "", "damage --alone", "conclave-crash-load")
 add_scenario("crash_compaction", "", "compaction --kills 15", "conclave-crash-load conclave-wal")
 add_scenario("membership", "slow", "membership --no-timing", "", "etcdctl")
 add_scenario("catchup", "", "catchup --no-timing", "conclave-crash-load conclave-bench")
-add_scenario("lifetime_short", "", "lifetime --seed 1 --steps replace,rotate,restore", LIFETIME, "cc")
-add_scenario("chaos_minority_full_disk", "", "minority --faults full-disk --hold 15s", "conclavectl")
+add_scenario("lifetime_short", "alone", "lifetime --seed 1 --steps replace,rotate,restore", LIFETIME, "cc")
+add_scenario("chaos_minority_full_disk", "alone", "minority --faults full-disk --hold 15s", "conclavectl")
 add("raft_counter", "e2e", "e2e.faults.raft_counter", "examples/counter")
 add("packaging_service", "e2e", "packaging/run", tools="deb-systemd-helper", arguments="service")
 add("packaging_parsers", "e2e packaging", "packaging/dependencies", tools="cmake ninja pkg-config", arguments="parsers")
-add("released_managed", "e2e", "e2e.compat.released.managed", f"{CTL} conclave-backup conclave-snapshot")
+add("released_managed", "e2e fixed_ports", "e2e.compat.released.managed", f"{CTL} conclave-backup conclave-snapshot")
 add("released_programs", "e2e packaging", "packaging/released",
     f"{CTL} released-52b0e14 released-437198c released-437198c-kit released-0a9ce963 released-0a9ce963-kit "
     "released-49524694 released-49524694-raft released-e0efcbb0 released-e0efcbb0-raft",
@@ -232,7 +232,7 @@ add("released_bindings", "e2e", "packaging/released", CTL, "cc", arguments="bind
 # ---- tier 3 ----
 
 add("ctl_migrate", "e2e full load", "e2e.client.ctl.migrate_test", CTL, "etcd protoc")
-add("ctl_differential", "e2e full", "e2e.compat.differential.tool_run", CTL, "etcdctl protoc openssl", cost=90)
+add("ctl_differential", "e2e full", "e2e.compat.differential.tool_run", CTL, "etcdctl protoc openssl")
 add("restore_documented", "e2e full", "e2e.api.restore.documented", f"{CTL} conclave-backup conclave-snapshot", "curl openssl")
 add_variant("chaos_verdicts_full", "e2e full load", "chaos_verdicts", arguments="--full")
 add_variant("chaos_security_static", "e2e full load", "chaos_security", environment="E2E_STATIC_CLUSTER=1", arguments="-k limited_user")
@@ -240,12 +240,12 @@ add("chaos_known_bugs", "e2e slow full load", "e2e.tools.chaos.known_bugs.cases"
 add("chaos_gallery", "e2e full load", "e2e.tools.chaos.aimed_gallery_test", f"{CHAOS} conclave-gallery")
 add("chaos_zookeeper_gallery", "e2e slow full load", "e2e.tools.chaos.gallery_test", f"{CHAOS} conclavectl")
 add_variant("chaos_zookeeper_gallery_production", "e2e slow full load", "chaos_zookeeper_gallery", arguments="--production")
-add_scenario("chaos_election", "full slow", "election", "conclavectl conclave-candidate", "cc")
-add("chaos_election_wrong_watcher", "e2e full load", "e2e.faults.election.wrong_watcher", f"{CHAOS} conclavectl conclave-candidate", "cc")
-add_scenario("lifetime_long", "full slow", "lifetime --seed {fresh_seed} --time 40m", LIFETIME, "cc")
-add_scenario("lifetime_upgrade", "full slow", "lifetime --seed 6 --upgrade-from latest", LIFETIME, "cc git cmake ninja")
-add_scenario("lifetime_fresh", "full slow", "lifetime --seed {fresh_seed}", LIFETIME, "cc")
-add_scenario("chaos_minority", "full slow", "minority", "conclavectl")
+add_scenario("chaos_election", "full slow alone", "election", "conclavectl conclave-candidate", "cc")
+add("chaos_election_wrong_watcher", "e2e full alone", "e2e.faults.election.wrong_watcher", f"{CHAOS} conclavectl conclave-candidate", "cc")
+add_scenario("lifetime_long", "full slow alone", "lifetime --seed {fresh_seed} --time 40m", LIFETIME, "cc")
+add_scenario("lifetime_upgrade", "full slow alone", "lifetime --seed 6 --upgrade-from latest", LIFETIME, "cc git cmake ninja")
+add_scenario("lifetime_fresh", "full slow alone", "lifetime --seed {fresh_seed}", LIFETIME, "cc")
+add_scenario("chaos_minority", "full slow alone", "minority", "conclavectl")
 add("bit_rot", "e2e full", "e2e.faults.bit_rot_test", f"{CTL} conclave-snapshot", "protoc")
 add("returned_keys", "e2e", "e2e.faults.returned_keys_test", f"{CTL} conclave-snapshot", "protoc")
 add("large_delete", "e2e full load", "e2e.api.large_delete", CTL, "protoc")
@@ -259,15 +259,17 @@ add("forming_identity", "e2e full", "e2e.forming.identity_test", CTL)
 add("forming_stale_files", "e2e full", "e2e.forming.stale_files_test", CTL)
 add("forming_slow_handshakes", "e2e full", "e2e.forming.slow_handshakes_test", f"{CTL} conclave-links libconclave_faults.so")
 add("forming_defaults", "e2e full", "e2e.forming.defaults", CTL, "unshare nsenter ip curl", skips=True)
-add("production_systemd", "e2e slow full packaging", "e2e.compat.systemd.production", f"{CTL} conclave-backup conclave-snapshot conclave-bench conclave-wal",
-    "cpack mmdebstrap systemd-nspawn unshare nsenter ip pgrep", cost=450, skips=True)
+add("production_systemd", "e2e slow full alone packaging", "e2e.compat.systemd.production", f"{CTL} conclave-backup conclave-snapshot conclave-bench conclave-wal",
+    "cpack mmdebstrap systemd-nspawn unshare nsenter ip pgrep", skips=True)
 add_variant("config_rate_limits_full", "e2e full", "config_rate_limits", arguments="", without="config_rate_limits")
 add("ofrep_provider", "e2e full", "e2e.client.config.ofrep_provider_test", CTL)
 add_variant("ctl_differential_newest", "e2e full", "ctl_differential", arguments="--newest")
-add_variant("instructions", "e2e full load", "instructions_short", arguments="")
+add_variant("instructions", "e2e full alone", "instructions_short", arguments="")
 add_variant("hostile_lanes", "e2e full", "hostile")
+# The only comparison of these cases with etcd in which the servers have I/O threads.
+add_variant("differential_lanes", "e2e full", "differential")
 add_variant("differential_random_fresh", "e2e full", "differential_random", arguments="--requests 4000")
-# Most of the time goes into the subprojects, which build the client without optimisation. A build uses all cores, so these tests run alone.
+# Most of the time goes into the subprojects, which build the client without optimisation. A build uses all cores.
 for way, tools in {"prefix": "pkg-config", "subproject": "git", "debian": "pkg-config cpack dpkg"}.items():
     add(f"packaging_{way}", "e2e slow full load packaging", "packaging/run", CTL, f"cmake ninja {tools}", arguments=way)
 add("packaging_tarball", "e2e slow full packaging", "e2e.compat.tarball.bare_debian", f"{CTL} conclave-snapshot conclave-backup",
@@ -292,7 +294,7 @@ add("response_memory", "e2e full load", "e2e.api.response_memory_test", SERVER, 
 add("zookeeper_upgrade", "e2e slow full load", "e2e.compat.released.zookeeper_upgrade", SERVER, OLD_SERVER)
 add("zookeeper_silent_client", "e2e slow full load", "e2e.compat.released.zookeeper_silent_client", SERVER, OLD_SERVER)
 # These two look for helm and Kubernetes' programs themselves, also in build/kubernetes.
-add("helm_chart", "e2e slow full load packaging", "e2e.compat.kubernetes.node", f"{CTL} conclave-snapshot conclave-backup conclave-bench conclave-wal",
+add("helm_chart", "e2e slow full alone packaging", "e2e.compat.kubernetes.node", f"{CTL} conclave-snapshot conclave-backup conclave-bench conclave-wal",
     "containerd ip openssl cpack buildah mmdebstrap git curl")
 add("helm_listeners", "e2e full packaging", "e2e.compat.kubernetes.listeners", f"{CTL} conclave-backup", "unshare ip", skips=True)
 add_variant("zookeeper_store_full", "e2e full load", "zookeeper_store", arguments="", without="zookeeper_store")
@@ -361,7 +363,7 @@ WITH_IO_THREADS = """
     lead_python lead_protocol lead_bindings lead_protocol_full lead_guide_full released_bindings released_bindings_old
     lead_rule lead_records lead_supervision lead_rule_full lead_records_full lead_servers
 
-    hostile_lanes ctl_differential differential_random_fresh backup_revisions_100 backup_s3 backup_volume chaos_verdicts_full reset_root_users console
+    hostile_lanes differential_lanes ctl_differential differential_random_fresh backup_revisions_100 backup_s3 backup_volume chaos_verdicts_full reset_root_users console
     client_jetcd client_etcd3 forming_replacing forming_recovery forming_adopting forming_changed_settings forming_identity ofrep_provider
     ctl_differential_newest zookeeper_store_full zookeeper_faults_full zookeeper_leader_kills_full zookeeper_differential_debian
     zookeeper_import zookeeper_import_3_9 zookeeper_upgrade zookeeper_kazoo zookeeper_tooz zookeeper_kafka zookeeper_clickhouse zookeeper_patroni

@@ -62,7 +62,7 @@ def print_for_cmake() -> None:
         if test.tier:
             labels = f"{test.labels} script" if test.module else test.labels
             environment = ["PYTHONDONTWRITEBYTECODE=1", *test.environment.split()] if test.module else test.environment.split()
-            print(test.name, "LABELS", labels, *(("COST", test.cost) if test.cost else ()), "ENVIRONMENT", *environment,
+            print(test.name, "LABELS", labels, "ENVIRONMENT", *environment,
                   "NEEDS", *test.programs.split())
 
 
