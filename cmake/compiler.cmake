@@ -6,6 +6,7 @@ endif()
 set(CONCLAVE_SANITIZE "" CACHE STRING "Sanitizers to build with, as in -fsanitize= (empty: none)")
 
 option(CONCLAVE_OPTIMISE_TOOLS "Optimise all programs, not only the server's request path (cmake/optimisation.cmake)" ON)
+option(CONCLAVE_COVERAGE "Count the runs of each line, for scripts/coverage. Needs Clang" OFF)
 option(CONCLAVE_MOLD "Link with mold where it is installed" OFF)
 
 set(CMAKE_CXX_STANDARD 20)
@@ -32,6 +33,13 @@ add_compile_options(-pthread -Wall -Wextra -Wshadow -Wnon-virtual-dtor -Woverloa
 if(CONCLAVE_SANITIZE)
   add_compile_options(-fsanitize=${CONCLAVE_SANITIZE} -fno-sanitize-recover=all)
   add_link_options(-fsanitize=${CONCLAVE_SANITIZE})
+endif()
+if(CONCLAVE_COVERAGE)
+  # All processes of a program map one file of counters (%m%c), so the counts of a killed process remain.
+  set(CONCLAVE_COUNTERS "-fprofile-instr-generate=${PROJECT_BINARY_DIR}/profiles/%m%c.profraw")
+  set(counted $<NOT:$<BOOL:$<TARGET_PROPERTY:CONCLAVE_UNCOUNTED>>>)
+  add_compile_options("$<${counted}:${CONCLAVE_COUNTERS};-fcoverage-mapping;-fprofile-update=atomic;-mllvm=-runtime-counter-relocation>")
+  add_link_options("$<${counted}:${CONCLAVE_COUNTERS}>")
 endif()
 
 # GCC compiles faster if it collects no garbage below 1 GiB. The generated code is the same.

@@ -89,6 +89,7 @@ add_custom_target(conclave_generated_headers)
 # conclave_generated_code(<target>): compiles protoc's output without warnings. Sanitizers check its memory accesses only.
 function(conclave_generated_code target)
   target_compile_options(${target} PRIVATE -w)
+  set_target_properties(${target} PROPERTIES CONCLAVE_UNCOUNTED ON)
   conclave_join_messages(${target})
   if(CONCLAVE_SANITIZE)
     target_compile_options(${target} PRIVATE ${CONCLAVE_UNOPTIMISED_OPTIONS})
