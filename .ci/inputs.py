@@ -29,8 +29,7 @@ BUILD_INPUT = re.compile(r".*(\.cc|\.h|\.cmake|/CMakeLists\.txt|\.py|\.md)$")
 # Test code imports other test code only from its own suite and from e2e/support, which e2e_runner_test enforces.
 SUITE = re.compile(rf"{TESTS_ROOT}/(benchmarks|e2e/[^/]+/[^/]+)")
 # The commit (cmake/write_version.cmake) and the linker's build ID change with every commit, and affect no test.
-COMMIT_BYTES = (re.compile(rb"conclave-commit:.{16}", re.DOTALL),
-                re.compile(rb"\x04\0\0\0\x14\0\0\0\x03\0\0\0GNU\0.{20}", re.DOTALL))
+COMMIT_BYTES = (re.compile(rb"conclave-commit:.{16}", re.DOTALL), re.compile(rb"\x04\0\0\0\x14\0\0\0\x03\0\0\0GNU\0.{20}", re.DOTALL))
 READS_CHECKOUT = b"conclave10SourcePath"  # the symbol of base/source_path.h
 SETTINGS = ("CONCLAVE_TEST_SCALE", "CONCLAVE_CLUSTER_PROGRAM")
 

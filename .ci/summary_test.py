@@ -20,8 +20,7 @@ def summarise(script, *options):
     with tempfile.TemporaryDirectory() as name:
         folder = pathlib.Path(name)
         (folder / "one.py").write_text(script)
-        (folder / "CTestTestfile.cmake").write_text(
-            f'add_test(one "{sys.executable}" one.py)\nset_tests_properties(one PROPERTIES SKIP_RETURN_CODE 77)\n')
+        (folder / "CTestTestfile.cmake").write_text(f'add_test(one "{sys.executable}" one.py)\nset_tests_properties(one PROPERTIES SKIP_RETURN_CODE 77)\n')
         subprocess.run(["ctest", "--output-junit", "dev.xml"], cwd=folder, check=False, capture_output=True)
         (folder / "cmake").mkdir()
         (folder / "cmake/test_costs.txt").write_text("# a comment\none 50\nother 20\n")

@@ -49,12 +49,21 @@ class CompileTest(InFolder):
 
     def test_clang_shares_an_object_between_builds_until_a_precompiled_header_changes(self):
         (self.folder / "CMakeLists.txt").write_text(
-            "cmake_minimum_required(VERSION 3.25)\nproject(p CXX)\nadd_executable(a a.cc)\ntarget_precompile_headers(a PRIVATE a.h)\n")
+            "cmake_minimum_required(VERSION 3.25)\nproject(p CXX)\nadd_executable(a a.cc)\ntarget_precompile_headers(a PRIVATE a.h)\n"
+        )
         (self.folder / "a.cc").write_text("int main() { return kStatus; }")
         for build, status in (("one", 3), ("two", 3), ("three", 4)):
             (self.folder / "a.h").write_text(f"constexpr int kStatus = {status};")
-            self.execute("cmake", "-G", "Ninja", "-B", build, "-DCMAKE_CXX_COMPILER=clang++-19", "-DCMAKE_CXX_FLAGS=-Xclang -fno-pch-timestamp",
-                         f"-DCMAKE_CXX_COMPILER_LAUNCHER={CMAKE}/compile;{self.folder};ccache")
+            self.execute(
+                "cmake",
+                "-G",
+                "Ninja",
+                "-B",
+                build,
+                "-DCMAKE_CXX_COMPILER=clang++-19",
+                "-DCMAKE_CXX_FLAGS=-Xclang -fno-pch-timestamp",
+                f"-DCMAKE_CXX_COMPILER_LAUNCHER={CMAKE}/compile;{self.folder};ccache",
+            )
             self.execute("ninja", "-C", build, "CMakeFiles/a.dir/cmake_pch.hxx.pch")
             time.sleep(1.1)  # ccache stores nothing that depends on a file of the current second
             self.execute("ninja", "-C", build)
@@ -102,11 +111,18 @@ class SourceMarksTest(InFolder):
     def test_only_a_new_or_lost_mark_reruns_cmake(self):
         (self.folder / "CMakeLists.txt").write_text(
             f'cmake_minimum_required(VERSION 3.25)\nproject(p NONE)\ninclude("{CMAKE}/source_marks.cmake")\n'
-            "conclave_watch_source_marks(src)\nadd_custom_target(other)\n")
+            "conclave_watch_source_marks(src)\nadd_custom_target(other)\n"
+        )
         (self.folder / "src").mkdir()
         self.execute("cmake", "-G", "Ninja", "-B", "build")
-        for text, reruns in (("int a;", False), ('#include "base/probe.h"', True), ('int b;\n#include "base/probe.h"', False),
-                             ("TEST(A, B)", True), ("TEST_F(ATiming, B)", True), ("TEST_F(ATiming, C)", False)):
+        for text, reruns in (
+            ("int a;", False),
+            ('#include "base/probe.h"', True),
+            ('int b;\n#include "base/probe.h"', False),
+            ("TEST(A, B)", True),
+            ("TEST_F(ATiming, B)", True),
+            ("TEST_F(ATiming, C)", False),
+        ):
             (self.folder / "src/a.cc").write_text(text)
             self.assertEqual("Configuring done" in self.execute("ninja", "-C", "build", "other").stdout, reruns, text)
 

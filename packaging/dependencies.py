@@ -56,9 +56,14 @@ def check_parsers(folder: str) -> None:
     # A parent may define these two targets after it has added Conclave.
     late = pathlib.Path(folder, "late")
     late.mkdir()
-    lines = ["cmake_minimum_required(VERSION 3.25)", "project(late CXX)", f'add_subdirectory("{SOURCE}" conclave)',
-             f'add_executable(leader "{EXAMPLE}/leader.cc")', "target_link_libraries(leader conclave::client)",
-             *(f'add_library({name} STATIC "{EXAMPLE}/leader.cc")' for name in ("yaml", "pcre2-8"))]
+    lines = [
+        "cmake_minimum_required(VERSION 3.25)",
+        "project(late CXX)",
+        f'add_subdirectory("{SOURCE}" conclave)',
+        f'add_executable(leader "{EXAMPLE}/leader.cc")',
+        "target_link_libraries(leader conclave::client)",
+        *(f'add_library({name} STATIC "{EXAMPLE}/leader.cc")' for name in ("yaml", "pcre2-8")),
+    ]
     (late / "CMakeLists.txt").write_text("\n".join(lines))
     run("cmake", "-G", "Ninja", "-S", str(late), "-B", f"{late}/build", HIDE_PARSER["libyaml"])
     steps = run("ninja", "-C", f"{late}/build", "-t", "commands", "leader")

@@ -32,8 +32,17 @@ PUBLIC = re.compile(r"((typeinfo|typeinfo name|vtable) for )?conclave::(operator
 
 def run(*command: str, cwd: str | None = None, timeout_s: float = 500, environment: Mapping[str, str] = {}) -> str:
     """Standard output of a command that must succeed; if it fails, all it said."""
-    done = subprocess.run(command, cwd=cwd, env=os.environ | environment, text=True, check=False, timeout=timeout_s,
-                          stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+    done = subprocess.run(
+        command,
+        cwd=cwd,
+        env=os.environ | environment,
+        text=True,
+        check=False,
+        timeout=timeout_s,
+        stdin=subprocess.DEVNULL,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.PIPE,
+    )
     assert done.returncode == 0, f"{' '.join(command)}: status {done.returncode}\n{done.stdout}{done.stderr}"
     return done.stdout
 
@@ -75,8 +84,7 @@ class Installation:
         return os.path.join(self.prefix, "bin", name)
 
     def build_with_pkg_config(self, folder: str, package: str, *inputs: str) -> str:
-        flags = run("pkg-config", "--cflags", "--libs", package,
-                    environment={"PKG_CONFIG_PATH": os.path.join(self.libraries, "pkgconfig")}).split()
+        flags = run("pkg-config", "--cflags", "--libs", package, environment={"PKG_CONFIG_PATH": os.path.join(self.libraries, "pkgconfig")}).split()
         os.makedirs(folder, exist_ok=True)
         program = os.path.join(folder, package)
         run("g++", "-std=c++20", *inputs, "-o", program, *flags)
@@ -123,14 +131,18 @@ def way_prefix(build: str, folder: str) -> None:
     must_show_only_the_public_interface(os.path.join(installed.libraries, "libconclave.so"))
     must_be_hardened(installed)
     programs = {
-        form: configure_and_build(EXAMPLE, f"{folder}/{form}", f"-DFORM={form}", f"-DCMAKE_PREFIX_PATH={installed.prefix}",
-                                  # What many programs do: it must not hide what they use of ours.
-                                  "-DCMAKE_CXX_VISIBILITY_PRESET=hidden")
+        form: configure_and_build(
+            EXAMPLE,
+            f"{folder}/{form}",
+            f"-DFORM={form}",
+            f"-DCMAKE_PREFIX_PATH={installed.prefix}",
+            # What many programs do: it must not hide what they use of ours.
+            "-DCMAKE_CXX_VISIBILITY_PRESET=hidden",
+        )
         for form in ("shared", "static")
     }
     for form in programs:
-        run(configure_and_build(EXAMPLE, f"{folder}/{form}", target="leader_test"), timeout_s=RUN_MAX_S,
-            environment={"LD_LIBRARY_PATH": installed.libraries})
+        run(configure_and_build(EXAMPLE, f"{folder}/{form}", target="leader_test"), timeout_s=RUN_MAX_S, environment={"LD_LIBRARY_PATH": installed.libraries})
     needed = {form: "libconclave.so.0" in run("readelf", "-d", program) for form, program in programs.items()}
     assert needed == {"shared": True, "static": False}, needed
     installed.must_serve(*programs.values(), installed.build_with_pkg_config(f"{folder}/pkg-config", "conclave", LEADER))
@@ -147,8 +159,9 @@ def way_subproject(build: str, folder: str) -> None:
     run(*git, "init", "--quiet", "--initial-branch=main")
     run(*git, "add", "--all", "--force")
     run(*git, "commit", "--quiet", "--message=As it is")
-    program = configure_and_build(os.path.join(HERE, "example_subproject"), f"{folder}/build",
-                                  f"-DCONCLAVE_REPOSITORY=file://{repository}", "-DCONCLAVE_TAG=main")
+    program = configure_and_build(
+        os.path.join(HERE, "example_subproject"), f"{folder}/build", f"-DCONCLAVE_REPOSITORY=file://{repository}", "-DCONCLAVE_TAG=main"
+    )
     with cluster_of(build) as cluster:
         must_lead(program, cluster.endpoints[0])
 
@@ -160,8 +173,14 @@ def way_debian(build: str, folder: str) -> None:
     assert set(packages) == {"conclave-server", "conclave-tools", "conclave-testing", "libconclave0", "libconclave-dev"}, packages
     for package in packages.values():
         run("dpkg", "-x", package, f"{folder}/unpacked")
-    for path in ("etc/default/conclave", "usr/lib/systemd/system/conclave.service", "usr/share/doc/libconclave0/copyright",
-                 "etc/default/conclave-backup", "usr/lib/systemd/system/conclave-backup.service", "usr/lib/sysusers.d/conclave-backup.conf"):
+    for path in (
+        "etc/default/conclave",
+        "usr/lib/systemd/system/conclave.service",
+        "usr/share/doc/libconclave0/copyright",
+        "etc/default/conclave-backup",
+        "usr/lib/systemd/system/conclave-backup.service",
+        "usr/lib/sysusers.d/conclave-backup.conf",
+    ):
         assert os.path.isfile(f"{folder}/unpacked/{path}"), f"{path} is in none of the packages"
     for name in packages:
         with open(f"{folder}/unpacked/usr/share/doc/{name}/copyright", encoding="utf-8") as notices:
@@ -172,8 +191,11 @@ def way_debian(build: str, folder: str) -> None:
         assert ("libgssapi-krb5" in depends) == (name == "conclave-server"), f"{name} depends on {depends}"
     installed = Installation(f"{folder}/unpacked/usr")
     installed.must_serve(installed.build_with_pkg_config(f"{folder}/pkg-config", "conclave", LEADER))
-    run(installed.build_with_pkg_config(f"{folder}/pkg-config", "conclave-testing", TESTS), timeout_s=RUN_MAX_S,
-        environment={"LD_LIBRARY_PATH": installed.libraries})
+    run(
+        installed.build_with_pkg_config(f"{folder}/pkg-config", "conclave-testing", TESTS),
+        timeout_s=RUN_MAX_S,
+        environment={"LD_LIBRARY_PATH": installed.libraries},
+    )
     installed.must_test()
 
 
@@ -201,8 +223,9 @@ def check_raft_parts(folder: str, example: str) -> None:
         source.write("#include <conclave/raft_tls.h>\nTEST(Tls, Links) { EXPECT_TRUE(conclave::raft::MutualTls({})); }\n")
     lists = pathlib.Path(example, "CMakeLists.txt")
     lists.write_text(re.sub(r"(\S*)raft_testing", r"\g<0> \1raft_tls", lists.read_text(encoding="utf-8")), encoding="utf-8")
-    tests = [configure_and_build(example, f"{folder}/{way}", "-DCMAKE_DISABLE_FIND_PACKAGE_OpenSSL=OFF", target="table_test")
-             for way in ("installed", "source")]
+    tests = [
+        configure_and_build(example, f"{folder}/{way}", "-DCMAKE_DISABLE_FIND_PACKAGE_OpenSSL=OFF", target="table_test") for way in ("installed", "source")
+    ]
     packages = "conclave-raft-testing,conclave-raft-tls,gtest_main"
     tests.append(Installation(f"{folder}/usr").build_with_pkg_config(f"{folder}/pkg-config", packages, f"{example}/table_test.cc"))
     for test in tests:

@@ -114,8 +114,11 @@ def main(options: argparse.Namespace) -> int:
             run = functools.partial(measure, recipe, options.trials)
             kills, restarts = list(run(Trial.kill, sidecar=True)), list(run(Trial.restart, sidecar=False))
             pauses = list(run(Trial.pause, sidecar=True, at_once=PAUSES_AT_ONCE))
-            for event, times, met in (("sidecar", kills, statistics.median(kills) <= SIDECAR_MEDIAN_MAX_MS),
-                                      ("restart", restarts, max(restarts) <= RESTART_MAX_MS), ("pause", pauses, min(pauses) >= PAUSE_MIN_MS)):
+            for event, times, met in (
+                ("sidecar", kills, statistics.median(kills) <= SIDECAR_MEDIAN_MAX_MS),
+                ("restart", restarts, max(restarts) <= RESTART_MAX_MS),
+                ("pause", pauses, min(pauses) >= PAUSE_MIN_MS),
+            ):
                 figures = (f"{one:,.1f}" for one in (min(times), statistics.median(times), max(times)))
                 rows.append((recipe.title.partition(",")[0], event, len(times), *figures, "met" if met else "MISSED"))
     print_table(("Candidates", "Case", "Trials", "Minimum, ms", "Median, ms", "Maximum, ms", "Target"), rows)

@@ -96,6 +96,7 @@ class Election:
         def poll() -> bool:
             assert self._queue[-1].is_running(), f"{self.recipe.title}: a candidate has exited: {self._queue[-1].errors[-10:]}"
             return condition()
+
         wait_until(poll, HANG_LIMIT_S, f"{self.recipe.title}: {what}", POLL_S)
 
 
@@ -120,9 +121,9 @@ def measure_concurrently(recipes: Sequence[Recipe], trials: int, directory: str)
     with contextlib.ExitStack() as stack:
         elections = [stack.enter_context(contextlib.closing(Election(recipe, directory))) for recipe in recipes for _ in range(trials)]
         for first in 2 * list(range(0, len(elections), STARTS_AT_ONCE)):  # all leaders, and then all standbys
-            for election in elections[first:first + STARTS_AT_ONCE]:
+            for election in elections[first : first + STARTS_AT_ONCE]:
                 election.add_candidate()
-            for election in elections[first:first + STARTS_AT_ONCE]:
+            for election in elections[first : first + STARTS_AT_ONCE]:
                 election.wait_until_queued()
         # The result depends on the time since the last renewal, so the kills cover one period in a random order.
         for election in random.sample(elections, len(elections)):
@@ -136,6 +137,7 @@ def key_counter(cluster: Cluster) -> Iterator[Callable[[str], int]]:
     """Yields a function that counts the keys under a name. It keeps its connection, because a TLS handshake takes longer than a failover."""
     headers: dict[str, str] = {}
     with contextlib.closing(cluster.members[0].http_connection()) as connection:
+
         def post(method: str, **fields: object) -> dict[str, str]:
             connection.request("POST", f"/v3/{method}", json.dumps(fields), headers)
             answer = dict(json.load(connection.getresponse()))
@@ -165,8 +167,12 @@ def etcd_recipe(options: argparse.Namespace) -> Iterator[Recipe]:
     with Cluster(Binary.of(options.etcd), size=3) as cluster, key_counter(cluster) as count:
         version = ask(cluster.endpoints[0], "maintenance/status", HANG_LIMIT_S)["version"]
         # `etcdctl elect` has no --ttl. Both commands wait in the same way, through Go's package concurrency.
-        yield Recipe(f"etcd {version}, `etcdctl lock`", lambda name: [options.etcdctl, "lock", f"--ttl={TTL_S}", f"--dial-timeout={HANG_LIMIT_S}s", name],
-                     count, cluster.environment)
+        yield Recipe(
+            f"etcd {version}, `etcdctl lock`",
+            lambda name: [options.etcdctl, "lock", f"--ttl={TTL_S}", f"--dial-timeout={HANG_LIMIT_S}s", name],
+            count,
+            cluster.environment,
+        )
 
 
 @contextlib.contextmanager
@@ -176,8 +182,12 @@ def zookeeper_recipe() -> Iterator[Recipe]:
         client.start(HANG_LIMIT_S)
         try:
             version = client.command(b"srvr").split()[2].partition("-")[0]
-            yield Recipe(f"ZooKeeper {version}, kazoo's `Election`", lambda name: [*command, name],
-                         lambda name: node.numChildren if (node := client.exists(name)) else 0, {})
+            yield Recipe(
+                f"ZooKeeper {version}, kazoo's `Election`",
+                lambda name: [*command, name],
+                lambda name: node.numChildren if (node := client.exists(name)) else 0,
+                {},
+            )
         finally:
             client.stop()
 
@@ -203,9 +213,10 @@ def main(options: argparse.Namespace) -> int:
         if options.ttl_trials > 0:
             with etcd_recipe(options) as etcd, zookeeper_recipe() as zookeeper:
                 results |= measure_concurrently([slow, etcd, zookeeper], options.ttl_trials, cluster.directory)
-    print_table(("From `kill -9` to the next leader", "Trials", "Minimum, ms", "Median, ms", "Maximum, ms"),
-                [(title, len(times), *(f"{one:,.1f}" for one in (min(times), statistics.median(times), max(times))))
-                 for title, times in results.items()])
+    print_table(
+        ("From `kill -9` to the next leader", "Trials", "Minimum, ms", "Median, ms", "Maximum, ms"),
+        [(title, len(times), *(f"{one:,.1f}" for one in (min(times), statistics.median(times), max(times)))) for title, times in results.items()],
+    )
     missed = [title for title, times in results.items() if title in WITH_TARGET and (statistics.median(times) > MEDIAN_MAX_MS or max(times) > MAX_MS)]
     for title in missed:
         print(f"{title} misses the target: a median of at most {MEDIAN_MAX_MS} ms, and a maximum of {MAX_MS} ms", file=sys.stderr)

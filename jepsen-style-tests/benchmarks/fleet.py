@@ -29,14 +29,28 @@ class FleetRow(Row):
 
 
 FLEET_ROWS = (
-    FleetRow("fleet-4000", 3, (Figure("connect_ms", "ms CPU to join", lower_is_better=True, ratio_at_least=3),
-                               Figure("core_percent", "% of a core", lower_is_better=True, ratio_at_least=4),
-                               Figure("connection_kib", "KiB", lower_is_better=True, ratio_at_least=5),
-                               Figure("change_ms", "ms per change", lower_is_better=True, ratio_at_least=4),
-                               Figure("lost_with_leader", "sessions lost", lower_is_better=True, at_most=0)), kind="costs", instances=4000),
+    FleetRow(
+        "fleet-4000",
+        3,
+        (
+            Figure("connect_ms", "ms CPU to join", lower_is_better=True, ratio_at_least=3),
+            Figure("core_percent", "% of a core", lower_is_better=True, ratio_at_least=4),
+            Figure("connection_kib", "KiB", lower_is_better=True, ratio_at_least=5),
+            Figure("change_ms", "ms per change", lower_is_better=True, ratio_at_least=4),
+            Figure("lost_with_leader", "sessions lost", lower_is_better=True, at_most=0),
+        ),
+        kind="costs",
+        instances=4000,
+    ),
     FleetRow("fleet-largest", 3, (Figure("instances", "instances", ratio_at_least=2),), kind="largest"),
-    FleetRow("fleet-cpp-1500", 3, (Figure("lost", "sessions lost", lower_is_better=True, at_most=0),
-                                   Figure("doubted", "in doubt", lower_is_better=True)), kind="restart", instances=1500, needs_go=False),
+    FleetRow(
+        "fleet-cpp-1500",
+        3,
+        (Figure("lost", "sessions lost", lower_is_better=True, at_most=0), Figure("doubted", "in doubt", lower_is_better=True)),
+        kind="restart",
+        instances=1500,
+        needs_go=False,
+    ),
 )
 
 
@@ -55,8 +69,10 @@ def _cluster_without_users(binary: Binary, members: int) -> Iterator[tuple[Clust
 def _usage(cluster: Cluster) -> tuple[float, float]:
     """Returns the CPU seconds and the resident KiB of all members."""
     stats = [pathlib.Path(f"/proc/{member.pid}/stat").read_text().rpartition(")")[2].split() for member in cluster.members]
-    return (sum(int(fields[11]) + int(fields[12]) for fields in stats) / os.sysconf("SC_CLK_TCK"),
-            sum(int(fields[21]) for fields in stats) * os.sysconf("SC_PAGESIZE") / 1024)
+    return (
+        sum(int(fields[11]) + int(fields[12]) for fields in stats) / os.sysconf("SC_CLK_TCK"),
+        sum(int(fields[21]) for fields in stats) * os.sysconf("SC_PAGESIZE") / 1024,
+    )
 
 
 def _costs(cluster: Cluster, fleet: Command, instances: int) -> dict[str, Any]:
@@ -76,9 +92,13 @@ def _costs(cluster: Cluster, fleet: Command, instances: int) -> dict[str, Any]:
     leader = cluster.leader()
     leader.kill()
     leader.start()
-    return {"connect_ms": (cpu_joined - cpu_empty) * 1000 / connections, "core_percent": (cpu_idle - cpu_joined) * 100 / IDLE_S,
-            "connection_kib": (memory - memory_empty) / connections, "change_ms": statistics.median(seconds) * 1000,
-            "lost_with_leader": fleet("wait", SETTLE_S).lost - before.lost}
+    return {
+        "connect_ms": (cpu_joined - cpu_empty) * 1000 / connections,
+        "core_percent": (cpu_idle - cpu_joined) * 100 / IDLE_S,
+        "connection_kib": (memory - memory_empty) / connections,
+        "change_ms": statistics.median(seconds) * 1000,
+        "lost_with_leader": fleet("wait", SETTLE_S).lost - before.lost,
+    }
 
 
 def _join_and_restart(cluster: Cluster, fleet: Command, added: int) -> Sessions:

@@ -40,8 +40,12 @@ def _cost(key: str, unit: str, at_most: float | None = None, ratio: float | None
 
 
 def _figures(rate: float | None = None, cpu: float | None = None) -> tuple[Figure, ...]:
-    return (Figure("ops_per_s", "/s", ratio_at_least=rate), _cost("server_cpu_us_per_op", "us CPU", ratio=cpu),
-            _cost("p50_ms", "ms p50"), _cost("p99_ms", "ms p99"))
+    return (
+        Figure("ops_per_s", "/s", ratio_at_least=rate),
+        _cost("server_cpu_us_per_op", "us CPU", ratio=cpu),
+        _cost("p50_ms", "ms p50"),
+        _cost("p99_ms", "ms p99"),
+    )
 
 
 def _zones(name: str, rate: float | None = None) -> GoRow:
@@ -137,9 +141,18 @@ def measure(row: GoRow, binary: Binary, program: str, relay: str, seconds: float
     with delayed_cluster(row, binary, relay) as cluster:
         leader = cluster.leader()
         follower = next((member for member in cluster.members if member is not leader), leader)
-        command = ["setpriv", "--pdeathsig", "KILL", "--", program, f"-load={row.name}", f"-seconds={seconds or 0}",
-                   f"-leader={leader.client_address}", f"-follower={follower.client_address}",
-                   f"-server-pids={','.join(str(member.pid) for member in cluster.members)}"]
+        command = [
+            "setpriv",
+            "--pdeathsig",
+            "KILL",
+            "--",
+            program,
+            f"-load={row.name}",
+            f"-seconds={seconds or 0}",
+            f"-leader={leader.client_address}",
+            f"-follower={follower.client_address}",
+            f"-server-pids={','.join(str(member.pid) for member in cluster.members)}",
+        ]
         result = json.loads(subprocess.run(command, check=True, stdout=subprocess.PIPE, timeout=LOAD_LIMIT_S).stdout)
         if cluster.leader() is not leader:
             raise RuntimeError("the leader changed during the load")

@@ -1,6 +1,6 @@
 """Campaigns with kazoo's recipe, prints a line when it leads, and waits to be killed.
 
-    kazoo_candidate.py HOSTS TTL_SECONDS PATH
+kazoo_candidate.py HOSTS TTL_SECONDS PATH
 """
 
 import signal

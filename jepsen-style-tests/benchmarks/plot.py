@@ -30,7 +30,7 @@ def ticks_for(ratios: Sequence[float]) -> list[float]:
     """Returns ascending ticks that enclose 1 and all ratios: 1, 2 and 5 times the powers of ten, or fewer on a long scale."""
     low, high = min(*ratios, 1) / 1.05, max(*ratios, 1) * 1.05
     steps = (1, 2, 5) if high / low < 500 else (1,)
-    ticks = [step * 10.0 ** power for power in range(math.floor(math.log10(low)), math.ceil(math.log10(high)) + 1) for step in steps]
+    ticks = [step * 10.0**power for power in range(math.floor(math.log10(low)), math.ceil(math.log10(high)) + 1) for step in steps]
     return [tick for tick in ticks if max(t for t in ticks if t <= low) <= tick <= min(t for t in ticks if t >= high)]
 
 
@@ -38,8 +38,11 @@ def ratio_plot(rows: Sequence[Row], verdicts: Iterable[Verdict]) -> str:
     """Returns the plot of the rows that have a rate or a median latency. Raises ValueError if none has a ratio.
 
     With one call in flight, the ratio of the latencies stands for that of the rates."""
-    ratios = {(each.row, RATE if each.figure.key == "p50_us" else each.figure.key): each.ratio
-              for each in verdicts if each.ratio and each.figure.key in (RATE, CPU, "p50_us")}
+    ratios = {
+        (each.row, RATE if each.figure.key == "p50_us" else each.figure.key): each.ratio
+        for each in verdicts
+        if each.ratio and each.figure.key in (RATE, CPU, "p50_us")
+    }
     if not ratios:
         raise ValueError("no row has a rate of both servers")
     ticks = ticks_for(list(ratios.values()))
@@ -59,13 +62,25 @@ def ratio_plot(rows: Sequence[Row], verdicts: Iterable[Verdict]) -> str:
                 if ratio := ratios.get((name, key)):
                     marks += [mark(x_of(ratio), y), _text(column, y, format_ratio(ratio), "end", f' fill="{colour}"')]
             y += LINE
-    axes = [_rate_mark(LEFT, 12), _text(LEFT + 10, 12, "Conclave's rate / etcd's"),
-            _cpu_mark(LEFT + 180, 12), _text(LEFT + 192, 12, "etcd's CPU time per call / Conclave's"),
-            _text(RATE_COLUMN, TOP - 14, "Rate", "end"), _text(CPU_COLUMN, TOP - 14, "CPU", "end")]
+    axes = [
+        _rate_mark(LEFT, 12),
+        _text(LEFT + 10, 12, "Conclave's rate / etcd's"),
+        _cpu_mark(LEFT + 180, 12),
+        _text(LEFT + 192, 12, "etcd's CPU time per call / Conclave's"),
+        _text(RATE_COLUMN, TOP - 14, "Rate", "end"),
+        _text(CPU_COLUMN, TOP - 14, "CPU", "end"),
+    ]
     for tick in ticks:
         style = 'stroke-width="1.5"' if tick == 1 else 'opacity=".25"'
         axes.append(f'<path d="M{x_of(tick):.1f} {TOP - 4}V{y - 6}" stroke="{TEXT}" {style}/>')
         axes += [_text(x_of(tick), at, f"{tick:,g}x", "middle") for at in (TOP - 14, y + 4)]
-    return "\n".join([f'<svg xmlns="http://www.w3.org/2000/svg" width="{WIDTH}" height="{y + 16}" viewBox="0 0 {WIDTH} {y + 16}" '
-                      f'role="img" font-family="sans-serif" font-size="12" fill="{TEXT}">',
-                      "<title>Conclave's rate and CPU time compared with etcd's. Right of 1x is better.</title>", *axes, *marks, "</svg>\n"])
+    return "\n".join(
+        [
+            f'<svg xmlns="http://www.w3.org/2000/svg" width="{WIDTH}" height="{y + 16}" viewBox="0 0 {WIDTH} {y + 16}" '
+            f'role="img" font-family="sans-serif" font-size="12" fill="{TEXT}">',
+            "<title>Conclave's rate and CPU time compared with etcd's. Right of 1x is better.</title>",
+            *axes,
+            *marks,
+            "</svg>\n",
+        ]
+    )

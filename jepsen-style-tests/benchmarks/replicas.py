@@ -42,8 +42,15 @@ def per_operation(groups: Sequence[Sequence[Node]], load: Callable[[], float]) -
 
 def bench(options: argparse.Namespace, via: Sequence[Node], *arguments: str) -> float:
     """Runs conclave-bench, and returns its number of operations."""
-    command = [options.bench, "--json", f"--endpoints={','.join(node.client_address for node in via)}",
-               f"--duration={options.seconds}", "--warm-up=0", "--key-space=1000", *arguments]
+    command = [
+        options.bench,
+        "--json",
+        f"--endpoints={','.join(node.client_address for node in via)}",
+        f"--duration={options.seconds}",
+        "--warm-up=0",
+        "--key-space=1000",
+        *arguments,
+    ]
     report = json.loads(subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout)
     if report["errors"]:
         raise RuntimeError(f"{report['errors']} calls failed, the first with: {report['first_error']}")
@@ -94,7 +101,7 @@ def main() -> int:
     with Nodes(VOTERS + counts[-1], size=VOTERS, flags=flags, server=Binary.of(options.server)) as nodes:
         nodes.form()
         for count in counts:
-            replicas = nodes.members[VOTERS:VOTERS + count]
+            replicas = nodes.members[VOTERS : VOTERS + count]
             for replica in replicas:
                 replica.set_flag("--replica")
             nodes.start(replicas)

@@ -30,8 +30,19 @@ class Dataset:
 
     def _put(self, bench: str, endpoints: list[str], *arguments: str) -> None:
         outstanding = max(1, min(512, FILL_BYTES_IN_FLIGHT // self.value_bytes))
-        command = [bench, "--json", f"--endpoints={','.join(endpoints)}", *self.arguments(), "--op=put", *arguments,
-                   f"--ops={self.keys}", f"--outstanding={outstanding}", "--warm-up=0", "--timeout=60", "--seed=0"]
+        command = [
+            bench,
+            "--json",
+            f"--endpoints={','.join(endpoints)}",
+            *self.arguments(),
+            "--op=put",
+            *arguments,
+            f"--ops={self.keys}",
+            f"--outstanding={outstanding}",
+            "--warm-up=0",
+            "--timeout=60",
+            "--seed=0",
+        ]
         report = json.loads(subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout)
         if report["first_error"]:
             raise RuntimeError(f"cannot load {self.keys} keys: {report['first_error']}")

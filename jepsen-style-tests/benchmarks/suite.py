@@ -27,13 +27,30 @@ ALL_ROWS: tuple[Row, ...] = (*ROWS, *GO_ROWS, *FLEET_ROWS)
 
 # The rows of the performance page, with the length of each load in seconds. None is the load's default.
 PAGE: dict[str, float | None] = {
-    **dict.fromkeys(("put-1-64", "put-3-64", "get-3-64", "txn-3-64", "put-1-1", "put-3-1", "watch-1000-8", "keepalive-10000",
-                     "production-put-3-64"), 3),
+    **dict.fromkeys(("put-1-64", "put-3-64", "get-3-64", "txn-3-64", "put-1-1", "put-3-1", "watch-1000-8", "keepalive-10000", "production-put-3-64"), 3),
     "kill-leader": None,
     **dict.fromkeys(("put-256b-1", "put-4k-3", "put-32k-1", "range-4k-scattered-1"), 8),
-    **dict.fromkeys(("zones-put-16", "zones-put-500", "zones-get-16", "regions-get-16", "regions-follower-get-16",
-                     "regions-follower-get-16-5", "kubernetes-update", "list-pages-past", "get-past-hot-key", "keys-only", "newest-key",
-                     "queue", "lock-200", "lock-aged", "watch-resume", "delete-prefix", "lease-expiry")),
+    **dict.fromkeys(
+        (
+            "zones-put-16",
+            "zones-put-500",
+            "zones-get-16",
+            "regions-get-16",
+            "regions-follower-get-16",
+            "regions-follower-get-16-5",
+            "kubernetes-update",
+            "list-pages-past",
+            "get-past-hot-key",
+            "keys-only",
+            "newest-key",
+            "queue",
+            "lock-200",
+            "lock-aged",
+            "watch-resume",
+            "delete-prefix",
+            "lease-expiry",
+        )
+    ),
 }
 PAGE_KILLS = 3
 MAJOR_FAULTS_MAX = 5000  # in one load; more of them affect the rate
@@ -90,8 +107,7 @@ def _summary(row: Row, run: Run) -> str:
     return said + (f" (client: {client_us:,.4g} us CPU)" if (client_us := run.get("client_cpu_us_per_op")) else "")
 
 
-def measure_rows(rows: Iterable[Row], binaries: Sequence[Binary], runs: int, measure: Callable[[Row, Binary], Run],
-                 path: str | None) -> Results:
+def measure_rows(rows: Iterable[Row], binaries: Sequence[Binary], runs: int, measure: Callable[[Row, Binary], Run], path: str | None) -> Results:
     """Measures the rows, and saves all results to `path` after each row. A measurement that raises is recorded as a failure.
 
     The servers take turns, so that a slow minute of the machine affects both."""
@@ -147,6 +163,9 @@ def problems_of(rows: Iterable[Row], results: Results) -> tuple[list[str], list[
     runs = [(f"{row.name} {server}", run) for row in rows for server, runs in results.get(row.name, {}).items() for run in runs]
     failures = [f"{name} failed: {run['failure']}" for name, run in runs if "failure" in run]
     warnings = [f"{name}: {run['errors']} calls failed, the first with: {run['first_error']}" for name, run in runs if run.get("errors")]
-    warnings += [f"{name}: {run['major_faults']:,} major page faults, so part of the store was not in the page cache"
-                 for name, run in runs if run.get("major_faults", 0) > MAJOR_FAULTS_MAX]
+    warnings += [
+        f"{name}: {run['major_faults']:,} major page faults, so part of the store was not in the page cache"
+        for name, run in runs
+        if run.get("major_faults", 0) > MAJOR_FAULTS_MAX
+    ]
     return failures, warnings

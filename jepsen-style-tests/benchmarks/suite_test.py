@@ -69,6 +69,7 @@ class SuiteTest(unittest.TestCase):
             if (row.name, binary.kind) == ("put-1-64", "etcd"):
                 raise TimeoutError("no leader")
             return four_times_better(row, binary)
+
         rows = [ROWS["put-1-64"], ROWS["queue"]]
         results = suite.measure_rows(rows, BINARIES, 1, measure, self.saved)
         ratios = {(each.row, each.ours, each.ratio) for each in suite.verdicts_of(rows, results) if each.figure.key == "ops_per_s"}
@@ -103,8 +104,9 @@ class SuiteTest(unittest.TestCase):
         self.assertEqual(set(ROWS) - labels, {"load-1m", "kill-leader", "idle-3", "lease-expiry", "fleet-4000", "fleet-largest", "fleet-cpp-1500"})
 
     def test_failed_calls_and_page_faults_are_warnings(self) -> None:
-        results: suite.Results = {"put-4k-3": {"conclave": [{"errors": 2, "first_error": "timeout", "major_faults": 9}],
-                                               "etcd": [{"errors": 0, "major_faults": 90000}]}}
+        results: suite.Results = {
+            "put-4k-3": {"conclave": [{"errors": 2, "first_error": "timeout", "major_faults": 9}], "etcd": [{"errors": 0, "major_faults": 90000}]}
+        }
         failures, (errors, faults) = suite.problems_of(suite.ALL_ROWS, results)
         self.assertEqual((failures, errors), ([], "put-4k-3 conclave: 2 calls failed, the first with: timeout"))
         self.assertIn("put-4k-3 etcd: 90,000 major page faults", faults)

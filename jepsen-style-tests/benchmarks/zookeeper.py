@@ -100,25 +100,40 @@ def zookeeper(options: argparse.Namespace) -> Iterator[Servers]:
 
 def run(options: argparse.Namespace, servers: Servers, shape: Shape, label: str, *load: str) -> Figures:
     """Runs conclave-bench, waits for the servers to settle, and logs the figures. Raises CalledProcessError or RuntimeError."""
-    command = [options.bench, "--json", f"--endpoints={servers.endpoints}", f"--outstanding={shape.in_flight}",
-               f"--connections={shape.connections}", f"--value-size={options.value_size}", "--random-values", "--warm-up=0",
-               "--timeout=60", *load]
+    command = [
+        options.bench,
+        "--json",
+        f"--endpoints={servers.endpoints}",
+        f"--outstanding={shape.in_flight}",
+        f"--connections={shape.connections}",
+        f"--value-size={options.value_size}",
+        "--random-values",
+        "--warm-up=0",
+        "--timeout=60",
+        *load,
+    ]
     before = cpu_s(servers.pids)
     report = json.loads(subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout)
     if report["first_error"]:
         raise RuntimeError(f"{label}: {report['errors']} requests to {servers.name} failed, the first with: {report['first_error']}")
     servers.settle()
-    figures = Figures(report["ops_per_s"], 1e6 * (cpu_s(servers.pids) - before) / report["operations"], report["client_cpu_us_per_op"],
-                      report["latency_us"]["p99"] / 1000)
-    print(f"{label} {shape} {servers.name}: {figures.per_second:,.0f}/s, server {figures.server_us:.1f} µs, client {figures.client_us:.1f} µs",
-          file=sys.stderr, flush=True)
+    figures = Figures(
+        report["ops_per_s"], 1e6 * (cpu_s(servers.pids) - before) / report["operations"], report["client_cpu_us_per_op"], report["latency_us"]["p99"] / 1000
+    )
+    print(
+        f"{label} {shape} {servers.name}: {figures.per_second:,.0f}/s, server {figures.server_us:.1f} µs, client {figures.client_us:.1f} µs",
+        file=sys.stderr,
+        flush=True,
+    )
     return figures
 
 
 def alternate(options: argparse.Namespace, shape: Shape, loads: Sequence[tuple[str, Servers, Sequence[str]]]) -> list[Figures]:
     """Runs the labelled loads in turn, so that a slow period of the machine affects all, and returns the medians of each."""
-    rounds = [[run(options, servers, shape, label, *load, f"--duration={options.seconds}", f"--seed={number + 1}")
-               for label, servers, load in loads] for number in range(options.rounds)]
+    rounds = [
+        [run(options, servers, shape, label, *load, f"--duration={options.seconds}", f"--seed={number + 1}") for label, servers, load in loads]
+        for number in range(options.rounds)
+    ]
     return [Figures.median(column) for column in zip(*rounds, strict=True)]
 
 
@@ -141,22 +156,53 @@ def rates(options: argparse.Namespace) -> None:
             run(options, theirs, options.shapes[-1], f"warm-up {name}", *load, f"--duration={warm_up_s}")
             for shape in options.shapes:
                 our, their = alternate(options, shape, [(name, ours, load), (name, theirs, load)])
-                rows.append((name, shape, f"{our.per_second:,.0f}", f"{their.per_second:,.0f}", f"{our.per_second / their.per_second:.2f}",
-                             f"{our.server_us:.1f}", f"{their.server_us:.1f}", f"{our.p99_ms:.1f}", f"{their.p99_ms:.1f}",
-                             f"{our.client_us:.1f}"))
-    print_table(("Request", "In flight/connections", "Conclave, per second", "ZooKeeper, per second", "Ratio (target: 2 or more)",
-                 "Conclave CPU, µs", "ZooKeeper CPU, µs", "Conclave p99, ms", "ZooKeeper p99, ms", "Client CPU on Conclave, µs"), rows)
+                rows.append(
+                    (
+                        name,
+                        shape,
+                        f"{our.per_second:,.0f}",
+                        f"{their.per_second:,.0f}",
+                        f"{our.per_second / their.per_second:.2f}",
+                        f"{our.server_us:.1f}",
+                        f"{their.server_us:.1f}",
+                        f"{our.p99_ms:.1f}",
+                        f"{their.p99_ms:.1f}",
+                        f"{our.client_us:.1f}",
+                    )
+                )
+    print_table(
+        (
+            "Request",
+            "In flight/connections",
+            "Conclave, per second",
+            "ZooKeeper, per second",
+            "Ratio (target: 2 or more)",
+            "Conclave CPU, µs",
+            "ZooKeeper CPU, µs",
+            "Conclave p99, ms",
+            "ZooKeeper p99, ms",
+            "Client CPU on Conclave, µs",
+        ),
+        rows,
+    )
 
 
 def cost(options: argparse.Namespace) -> None:
     put = ("--op=put", f"--key-size={PATH_BYTES}")
     with conclave(options) as (tree, keys):
-        loads = [("create", tree, LOADS["create"]), ("put of a new key", keys, (*put, "--key-space=1000000000")),
-                 ("put of one of 10,000 keys", keys, (*put, "--key-space=10000"))]
+        loads = [
+            ("create", tree, LOADS["create"]),
+            ("put of a new key", keys, (*put, "--key-space=1000000000")),
+            ("put of one of 10,000 keys", keys, (*put, "--key-space=10000")),
+        ]
         medians = alternate(options, options.shapes[0], loads)
-    print_table((f"Request, {options.shapes[0].in_flight} in flight", "Per second", "Server CPU, µs", "Cost of a create in these (target: 3 puts or fewer)"),
-                [(label, f"{figures.per_second:,.0f}", f"{figures.server_us:.1f}", f"{medians[0].server_us / figures.server_us:.2f}")
-                 for (label, _, _), figures in zip(loads, medians, strict=True)])
+    print_table(
+        (f"Request, {options.shapes[0].in_flight} in flight", "Per second", "Server CPU, µs", "Cost of a create in these (target: 3 puts or fewer)"),
+        [
+            (label, f"{figures.per_second:,.0f}", f"{figures.server_us:.1f}", f"{medians[0].server_us / figures.server_us:.2f}")
+            for (label, _, _), figures in zip(loads, medians, strict=True)
+        ],
+    )
 
 
 def status_bytes(servers: Servers, field: str) -> float:
@@ -182,8 +228,10 @@ def memory(options: argparse.Namespace) -> None:
         theirs["Resident, against ZooKeeper's after a full GC"] = status_bytes(servers, "VmRSS")
         theirs["Resident, against ZooKeeper's live heap after a full GC"] = live_heap
     sizes = [(row, ours.get(row, ours["Resident"]), size) for row, size in theirs.items()]
-    print_table((f"Per member, {options.nodes:,} nodes of {options.value_size} bytes", "Conclave, MiB", "ZooKeeper, MiB", "Ratio (target: 0.25 or less)"),
-                [(row, f"{our / MIB:,.0f}", f"{their / MIB:,.0f}", f"{our / their:.2f}") for row, our, their in sizes])
+    print_table(
+        (f"Per member, {options.nodes:,} nodes of {options.value_size} bytes", "Conclave, MiB", "ZooKeeper, MiB", "Ratio (target: 0.25 or less)"),
+        [(row, f"{our / MIB:,.0f}", f"{their / MIB:,.0f}", f"{our / their:.2f}") for row, our, their in sizes],
+    )
 
 
 TASKS = {"rates": rates, "cost": cost, "memory": memory}
@@ -193,8 +241,14 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     add_programs(parser, bench="conclave-bench")
     parser.add_argument("--task", choices=TASKS, action="append", help="may be repeated (default: all)")
-    parser.add_argument("--shapes", type=Shape.parse, nargs="+", default=[Shape(64, 3), Shape(600, 30)], metavar="IN_FLIGHT/CONNECTIONS",
-                        help="the cost task uses the first (default: 64/3 600/30)")
+    parser.add_argument(
+        "--shapes",
+        type=Shape.parse,
+        nargs="+",
+        default=[Shape(64, 3), Shape(600, 30)],
+        metavar="IN_FLIGHT/CONNECTIONS",
+        help="the cost task uses the first (default: 64/3 600/30)",
+    )
     parser.add_argument("--seconds", type=float, default=1, help="length of one load (default: 1)")
     parser.add_argument("--rounds", type=int, default=3, help="the tables have their medians (default: 3)")
     parser.add_argument("--warm-up", type=float, default=30, help="seconds of sets for ZooKeeper's JIT; gets and creates have a quarter (default: 30)")

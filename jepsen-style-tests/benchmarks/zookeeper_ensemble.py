@@ -16,6 +16,7 @@ SETTINGS = {"tickTime": 2000, "initLimit": 10, "syncLimit": 5, "maxClientCnxns":
 @contextlib.contextmanager
 def ensemble(size: int, java_options: Sequence[str] = ()) -> Iterator[tuple[str, list[int]]]:
     """Starts the servers, and yields their connect string and process IDs once all serve. Then kills them and removes their data."""
+
     class Server(Reference):
         java = ("java", *java_options)
         default_properties = PROPERTIES

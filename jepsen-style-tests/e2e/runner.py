@@ -38,10 +38,17 @@ INSTALL_OPTIONS = {1: "--tests", 2: "--ci"}
 
 
 def make_parser() -> argparse.ArgumentParser:
-    parser = argparse.ArgumentParser(prog=PROGRAM, usage="%(prog)s [OPTION...] [NAME...] [OPTION OF THE TEST...]", description=__doc__,
-                                     formatter_class=argparse.RawDescriptionHelpFormatter, add_help=False, allow_abbrev=False)
-    parser.add_argument("--bin", type=os.path.abspath, default=str(DEFAULT_BIN), metavar="FOLDER",
-                        help="the folder of the programs under test (default: build/dev/bin)")
+    parser = argparse.ArgumentParser(
+        prog=PROGRAM,
+        usage="%(prog)s [OPTION...] [NAME...] [OPTION OF THE TEST...]",
+        description=__doc__,
+        formatter_class=argparse.RawDescriptionHelpFormatter,
+        add_help=False,
+        allow_abbrev=False,
+    )
+    parser.add_argument(
+        "--bin", type=os.path.abspath, default=str(DEFAULT_BIN), metavar="FOLDER", help="the folder of the programs under test (default: build/dev/bin)"
+    )
     parser.add_argument("--server", default="", metavar="PROGRAM", help="test another server, such as etcd, instead of FOLDER/conclave")
     parser.add_argument("--timing", action="store_true", help="run the latency checks of the tests that have any; needs an idle machine")
     parser.add_argument("--tier", type=int, choices=(1, 2, 3), help="select the tests of this tier and of the lower ones")
@@ -62,8 +69,7 @@ def print_for_cmake() -> None:
         if test.tier:
             labels = f"{test.labels} script" if test.module else test.labels
             environment = ["PYTHONDONTWRITEBYTECODE=1", *test.environment.split()] if test.module else test.environment.split()
-            print(test.name, "LABELS", labels, "ENVIRONMENT", *environment,
-                  "NEEDS", *test.programs.split())
+            print(test.name, "LABELS", labels, "ENVIRONMENT", *environment, "NEEDS", *test.programs.split())
 
 
 def report_missing(test: Test, options: argparse.Namespace) -> int:
@@ -117,8 +123,7 @@ class CaseLoader(unittest.TestLoader):
             self.testMethodPrefix = "timing_" if only_timing else ("test", "timing_")  # type: ignore[assignment]  # for str.startswith
 
     def getTestCaseNames(self, case: type[unittest.TestCase]) -> list[str]:
-        return [name for name in super().getTestCaseNames(case)
-                if not any(text in f"{case.__module__}.{case.__qualname__}.{name}" for text in self._omitted)]
+        return [name for name in super().getTestCaseNames(case) if not any(text in f"{case.__module__}.{case.__qualname__}.{name}" for text in self._omitted)]
 
 
 def run_module(test: Test, module: ModuleType, server: str, words: Sequence[str]) -> int:
@@ -184,7 +189,7 @@ def main(arguments: Sequence[str]) -> int:
     parser = make_parser()
     options, rest = parser.parse_known_args(arguments)
     names = list(itertools.takewhile(TESTS.__contains__, rest))
-    words = rest[len(names):]
+    words = rest[len(names) :]
     if len(names) != 1 and HELP & set(words):
         parser.print_help()
         return 0

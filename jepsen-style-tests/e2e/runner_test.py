@@ -18,8 +18,14 @@ ROOT = REPOSITORY / "jepsen-style-tests"
 
 
 def run(*words, python_options=(), **variables):
-    done = subprocess.run([sys.executable, *python_options, ROOT / "e2e", *words], env=os.environ | variables, text=True,
-                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=HANG_LIMIT_S)
+    done = subprocess.run(
+        [sys.executable, *python_options, ROOT / "e2e", *words],
+        env=os.environ | variables,
+        text=True,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        timeout=HANG_LIMIT_S,
+    )
     return done.returncode, done.stdout
 
 

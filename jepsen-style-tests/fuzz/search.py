@@ -27,8 +27,7 @@ ROW = "{:<16} {:>8} {:>8} {:>12} {:>7}  {}"
 def command(target: str, corpus: pathlib.Path, *arguments: str) -> list[str]:
     """libFuzzer adds to `corpus` the inputs that reach new code."""
     corpus.mkdir(parents=True, exist_ok=True)
-    return [str(BUILD / "bin/conclave-fuzz"), target, str(corpus), str(KEPT / target),
-            f"-artifact_prefix={FOUND / target}-", *arguments]
+    return [str(BUILD / "bin/conclave-fuzz"), target, str(corpus), str(KEPT / target), f"-artifact_prefix={FOUND / target}-", *arguments]
 
 
 def last_number(label: str, log: str) -> int:
@@ -39,16 +38,23 @@ def last_number(label: str, log: str) -> int:
 def search(target: str, seconds: int) -> bool:
     """Prints the target's row, and returns whether it has passed."""
     # With libFuzzer 16 the entropic schedule takes three quarters of the time of a large target.
-    arguments = command(target, FOUND / target, f"-max_total_time={seconds}", "-entropic=0", "-timeout=60",
-                        "-print_final_stats=1")
+    arguments = command(target, FOUND / target, f"-max_total_time={seconds}", "-entropic=0", "-timeout=60", "-print_final_stats=1")
     log_file = FOUND / f"{target}.log"
     began = time.monotonic()
     with log_file.open("w") as output, subprocess.Popen(arguments, stdout=output, stderr=output) as process:
         _, status, usage = os.wait4(process.pid, 0)
     log = log_file.read_text(errors="replace")
-    print(ROW.format(target, round(time.monotonic() - began), round(usage.ru_utime + usage.ru_stime),
-                     last_number("number_of_executed_units", log), last_number("cov", log),
-                     "passed" if status == 0 else f"FAILED: see {log_file}"), flush=True)
+    print(
+        ROW.format(
+            target,
+            round(time.monotonic() - began),
+            round(usage.ru_utime + usage.ru_stime),
+            last_number("number_of_executed_units", log),
+            last_number("cov", log),
+            "passed" if status == 0 else f"FAILED: see {log_file}",
+        ),
+        flush=True,
+    )
     return status == 0
 
 
@@ -57,8 +63,7 @@ def distinct_inputs(target: str) -> dict[str, bytes]:
     (FOUND / target).mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory() as name:
         folder = pathlib.Path(name)
-        subprocess.run(command(target, folder, str(FOUND / target), "-merge=1", "-use_counters=0"),
-                       capture_output=True, check=True)
+        subprocess.run(command(target, folder, str(FOUND / target), "-merge=1", "-use_counters=0"), capture_output=True, check=True)
         inputs = sorted(file.read_bytes() for file in folder.iterdir() if not file.name.startswith("seed-"))
     return {f"{target}/{number}": content for number, content in enumerate(inputs)}
 

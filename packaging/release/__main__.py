@@ -27,11 +27,11 @@ To add this release to the compatibility tests:
 
 def parse_options() -> argparse.Namespace:
     table = "".join(f"\n  {name:16}{artefact.summary}" for name, artefact in ARTEFACTS.items())
-    parser = argparse.ArgumentParser(prog="scripts/release", description=__doc__, epilog=f"artefacts:{table}",
-                                     formatter_class=argparse.RawDescriptionHelpFormatter, allow_abbrev=False)
+    parser = argparse.ArgumentParser(
+        prog="scripts/release", description=__doc__, epilog=f"artefacts:{table}", formatter_class=argparse.RawDescriptionHelpFormatter, allow_abbrev=False
+    )
     parser.add_argument("artefacts", nargs="*", metavar="ARTEFACT", help="build only these (default: all)")
-    parser.add_argument("--output", type=pathlib.Path, default=SOURCE / "build/dist", metavar="FOLDER",
-                        help="a new or empty folder (default: build/dist)")
+    parser.add_argument("--output", type=pathlib.Path, default=SOURCE / "build/dist", metavar="FOLDER", help="a new or empty folder (default: build/dist)")
     parser.add_argument("--allow-dirty", action="store_true", help="build even if the checkout has uncommitted changes")
     options = parser.parse_args()
     if unknown := [name for name in options.artefacts if name not in ARTEFACTS]:

@@ -17,8 +17,9 @@ def run(*command: object, cwd: pathlib.Path = SOURCE, **variables: str) -> str:
     """Returns the standard output of a command, which also gets these environment variables. Raises ReleaseError if it fails."""
     words = [str(word) for word in command]
     try:
-        done = subprocess.run(words, cwd=cwd, env=os.environ | variables, stdin=subprocess.DEVNULL, capture_output=True, text=True,
-                              errors="replace", check=False)
+        done = subprocess.run(
+            words, cwd=cwd, env=os.environ | variables, stdin=subprocess.DEVNULL, capture_output=True, text=True, errors="replace", check=False
+        )
     except FileNotFoundError as error:
         raise ReleaseError(f"{words[0]} is not installed; run scripts/install-deps --release") from error
     if done.returncode != 0:

@@ -27,5 +27,13 @@ def build_image(folder: pathlib.Path, packages: pathlib.Path) -> None:
     buildah(folder, "from", "--name=base", "scratch")
     buildah(folder, "add", "base", folder / "base.tar", "/")
     buildah(folder, "commit", "--rm", "base", "base")
-    buildah(folder, "build", "--isolation=chroot", "--pull-never", "--build-arg=BASE=localhost/base", f"--tag={IMAGE}",
-            f"--file={SOURCE}/packaging/Containerfile", packages)
+    buildah(
+        folder,
+        "build",
+        "--isolation=chroot",
+        "--pull-never",
+        "--build-arg=BASE=localhost/base",
+        f"--tag={IMAGE}",
+        f"--file={SOURCE}/packaging/Containerfile",
+        packages,
+    )

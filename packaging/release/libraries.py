@@ -61,8 +61,14 @@ def replacement(library: Library, prefix: pathlib.Path) -> Library:
     files = pathlib.Path(record["link"]["source"])
     licences = sorted(path for path in files.glob("*/licenses/**/*") if path.is_file())
     # Debian's notice stays, because only it lists the authors of GCC's libraries.
-    return Library(library.name, files / "lib" / library.name, record["name"], record["version"],
-                   f"conda-forge/{record['subdir']}/{record['fn']}", (*licences, *library.notices))
+    return Library(
+        library.name,
+        files / "lib" / library.name,
+        record["name"],
+        record["version"],
+        f"conda-forge/{record['subdir']}/{record['fn']}",
+        (*licences, *library.notices),
+    )
 
 
 def to_bundle(programs: Iterable[pathlib.Path]) -> list[Library]:
@@ -90,7 +96,10 @@ def check_symbol_versions(root: pathlib.Path, glibc: str) -> None:
         if path.is_file() and path.read_bytes().startswith(b"\x7fELF"):
             needs = run("readelf", "--version-info", "--wide", path, LC_ALL="C").partition("Version needs section")[2]
             # Versions without a number, such as GLIBC_ABI_DT_RELR and GLIBC_PRIVATE, are not portable either.
-            newer += [f"{path.name} needs {name}" for name, minor in re.findall(r"Name: (GLIBC_(?:2\.(\d+)|\w+))", needs)
-                      if not minor or int(minor) > int(glibc.split(".")[1])]
+            newer += [
+                f"{path.name} needs {name}"
+                for name, minor in re.findall(r"Name: (GLIBC_(?:2\.(\d+)|\w+))", needs)
+                if not minor or int(minor) > int(glibc.split(".")[1])
+            ]
     if newer:
         raise ReleaseError(f"the programs would not run with glibc {glibc}: {', '.join(newer)}; build on Debian 12, or extend REPLACEMENTS")

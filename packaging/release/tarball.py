@@ -54,7 +54,8 @@ def write_notices(folder: pathlib.Path, bundled: list[libraries.Library]) -> Non
 def readme(checkout: Checkout) -> str:
     """Returns the text of the tarball's README."""
     return string.Template(README.read_text(encoding="utf-8")).substitute(
-        version=checkout.version, commit=checkout.commit, glibc=libraries.glibc_version(), system=platform.freedesktop_os_release()["PRETTY_NAME"])
+        version=checkout.version, commit=checkout.commit, glibc=libraries.glibc_version(), system=platform.freedesktop_os_release()["PRETTY_NAME"]
+    )
 
 
 def build_tarball(build: pathlib.Path, checkout: Checkout, output: pathlib.Path) -> pathlib.Path:
@@ -69,6 +70,20 @@ def build_tarball(build: pathlib.Path, checkout: Checkout, output: pathlib.Path)
         write_notices(root / NOTICES, bundle_libraries(root))
         (root / "README.md").write_text(readme(checkout), encoding="utf-8")
         # gzip, because a minimal system has no xz.
-        run("tar", "--create", "--force-local", f"--file={tarball}", "--use-compress-program=gzip -9n", "--format=gnu", "--sort=name",
-            "--owner=0", "--group=0", "--numeric-owner", "--mode=u+rw,go=rX,a-s", f"--mtime=@{checkout.time}", f"--directory={staging}", name)
+        run(
+            "tar",
+            "--create",
+            "--force-local",
+            f"--file={tarball}",
+            "--use-compress-program=gzip -9n",
+            "--format=gnu",
+            "--sort=name",
+            "--owner=0",
+            "--group=0",
+            "--numeric-owner",
+            "--mode=u+rw,go=rX,a-s",
+            f"--mtime=@{checkout.time}",
+            f"--directory={staging}",
+            name,
+        )
     return tarball

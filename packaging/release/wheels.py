@@ -31,7 +31,7 @@ def write_helper(build: pathlib.Path, checkout: Checkout, root: pathlib.Path) ->
     tarball.write_notices(root / tarball.NOTICES, tarball.bundle_libraries(root))
     shutil.copy(SOURCE / "packaging/THIRD-PARTY-NOTICES", (root / tarball.NOTICES).parent)
     readme = tarball.readme(checkout)
-    (root / "README.md").write_text(readme[readme.index("## Third-party code"):], encoding="utf-8")
+    (root / "README.md").write_text(readme[readme.index("## Third-party code") :], encoding="utf-8")
 
 
 def build_platform_wheel(build: pathlib.Path, checkout: Checkout, output: pathlib.Path) -> pathlib.Path:

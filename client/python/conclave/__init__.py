@@ -17,5 +17,19 @@ from ._errors import Cancelled, Error, Lost, OutcomeUnknown, Rejected, RequestEr
 from ._lead import AsyncLead, Lead
 from ._program import Leader
 
-__all__ = ["AsyncLead", "Cancelled", "Candidate", "Config", "Error", "Lead", "Leader", "Lost", "OutcomeUnknown",
-           "Rejected", "RequestError", "Timeout", "config", "lead"]
+__all__ = [
+    "AsyncLead",
+    "Cancelled",
+    "Candidate",
+    "Config",
+    "Error",
+    "Lead",
+    "Leader",
+    "Lost",
+    "OutcomeUnknown",
+    "Rejected",
+    "RequestError",
+    "Timeout",
+    "config",
+    "lead",
+]

@@ -24,11 +24,22 @@ SHORTAGES = (errno.EAGAIN, errno.ENOMEM, errno.EMFILE, errno.ENFILE)
 _member_lines: dict[tuple[str | None, ...], MemberLine] = {}
 
 
-def lead(name: str, *, ttl: float = 10, value: str | None = None, timeout: float | None = None,
-         fast_failover: bool = False, failover_delay: float = 0, grace: float = 30,
-         endpoints: str | Sequence[str] | None = None, certs_dir: str | os.PathLike[str] | None = None,
-         user: str | None = None, password: str | None = None, env: Mapping[str, str] | None = None,
-         program: str | os.PathLike[str] | None = None) -> Candidate:
+def lead(
+    name: str,
+    *,
+    ttl: float = 10,
+    value: str | None = None,
+    timeout: float | None = None,
+    fast_failover: bool = False,
+    failover_delay: float = 0,
+    grace: float = 30,
+    endpoints: str | Sequence[str] | None = None,
+    certs_dir: str | os.PathLike[str] | None = None,
+    user: str | None = None,
+    password: str | None = None,
+    env: Mapping[str, str] | None = None,
+    program: str | os.PathLike[str] | None = None,
+) -> Candidate:
     """Returns a candidate for the election `name`. Use it in `with` or `async with`, or call its `run` or `start`.
 
     Args:
@@ -63,8 +74,9 @@ def lead(name: str, *, ttl: float = 10, value: str | None = None, timeout: float
         return Term([*start, *failover, "--", name], environment, waiters, members)
 
     connection = [start[0], *(flag for flag in start if flag.startswith(("--endpoints=", "--certs-dir=")))]
-    return Candidate(name, spawn, lambda: read_leader(connection, environment, name),
-                     campaign_timeout=timeout or math.inf, resign_timeout=max(1.0, ttl / 5), grace=grace)
+    return Candidate(
+        name, spawn, lambda: read_leader(connection, environment, name), campaign_timeout=timeout or math.inf, resign_timeout=max(1.0, ttl / 5), grace=grace
+    )
 
 
 def _call_at_exit(function: Callable[[], None]) -> None:
@@ -83,8 +95,9 @@ class Candidate:
     Leaving the block resigns, so all of the leader's work must have stopped by then. Enter it again for another term.
     """
 
-    def __init__(self, name: str, spawn: Callable[[Waiters], Term], look_up: Callable[[], Leader | None],
-                 campaign_timeout: float, resign_timeout: float, grace: float) -> None:
+    def __init__(
+        self, name: str, spawn: Callable[[Waiters], Term], look_up: Callable[[], Leader | None], campaign_timeout: float, resign_timeout: float, grace: float
+    ) -> None:
         self._name = name
         self._spawn = spawn
         self._look_up = look_up

@@ -26,14 +26,27 @@ _NO_VALUE: Any = object()
 _open_configs: weakref.WeakSet[Config] = weakref.WeakSet()
 
 
-def config(name: str, *, layers: Sequence[str] = (), validate: Callable[[Any], object] | None = None,
-           on_change: Callable[[Any, Any], object] | None = None, health: Callable[[], object] | str | None = None,
-           health_interval: float = 2, health_retries: int = 3, health_start_period: float = 0,
-           cache_dir: str | os.PathLike[str] | None = None, fallback: object = _NO_VALUE,
-           instance: str | None = None, labels: Mapping[str, str] | None = None,
-           endpoints: str | Sequence[str] | None = None, certs_dir: str | os.PathLike[str] | None = None,
-           user: str | None = None, password: str | None = None, env: Mapping[str, str] | None = None,
-           program: str | os.PathLike[str] | None = None) -> Config:
+def config(
+    name: str,
+    *,
+    layers: Sequence[str] = (),
+    validate: Callable[[Any], object] | None = None,
+    on_change: Callable[[Any, Any], object] | None = None,
+    health: Callable[[], object] | str | None = None,
+    health_interval: float = 2,
+    health_retries: int = 3,
+    health_start_period: float = 0,
+    cache_dir: str | os.PathLike[str] | None = None,
+    fallback: object = _NO_VALUE,
+    instance: str | None = None,
+    labels: Mapping[str, str] | None = None,
+    endpoints: str | Sequence[str] | None = None,
+    certs_dir: str | os.PathLike[str] | None = None,
+    user: str | None = None,
+    password: str | None = None,
+    env: Mapping[str, str] | None = None,
+    program: str | os.PathLike[str] | None = None,
+) -> Config:
     """Opens the configuration `name`. Waits 3 s for a server, then uses `cache_dir`, then `fallback`, or else raises Error.
 
     Args:
@@ -52,11 +65,18 @@ def config(name: str, *, layers: Sequence[str] = (), validate: Callable[[Any], o
     if isinstance(layers, str) or any("," in item for item in (*layers, *pairs)):
         raise ValueError("layers must be a list of names, and no layer or label may have a comma")
     flags, environment = connection_settings(endpoints, certs_dir, user, password, env)
-    flags.update({"--layers": ",".join(layers) or None, "--labels": ",".join(pairs) or None, "--instance": instance,
-                  "--cache-dir": os.path.abspath(cache_dir) if cache_dir else None,
-                  "--health-check": health if isinstance(health, str) else None, "--health-retries": str(health_retries),
-                  "--health-interval": f"{milliseconds(health_interval, 'health_interval')}ms",
-                  "--health-start-period": f"{milliseconds(health_start_period, 'health_start_period')}ms"})
+    flags.update(
+        {
+            "--layers": ",".join(layers) or None,
+            "--labels": ",".join(pairs) or None,
+            "--instance": instance,
+            "--cache-dir": os.path.abspath(cache_dir) if cache_dir else None,
+            "--health-check": health if isinstance(health, str) else None,
+            "--health-retries": str(health_retries),
+            "--health-interval": f"{milliseconds(health_interval, 'health_interval')}ms",
+            "--health-start-period": f"{milliseconds(health_start_period, 'health_start_period')}ms",
+        }
+    )
     command = [find_program(program), "config", "reader", *(f"{flag}={text}" for flag, text in flags.items() if text is not None), "--", name]
     check = _HealthCheck(health, health_interval) if callable(health) else None
     return Config(name, lambda: _Child(command, environment), fallback, validate=validate, on_change=on_change, health=check)
@@ -146,8 +166,16 @@ class _Child:
 class Config:
     """The result of `config`, which any thread may use. Close it before the process exits, or else the exit counts as a crash."""
 
-    def __init__(self, name: str, spawn: Callable[[], _Child], fallback: object, *, validate: Callable[[Any], object] | None,
-                 on_change: Callable[[Any, Any], object] | None, health: _HealthCheck | None) -> None:
+    def __init__(
+        self,
+        name: str,
+        spawn: Callable[[], _Child],
+        fallback: object,
+        *,
+        validate: Callable[[Any], object] | None,
+        on_change: Callable[[Any, Any], object] | None,
+        health: _HealthCheck | None,
+    ) -> None:
         self._name, self._spawn = name, spawn
         self._validate, self._health = validate, health
         self._on_change: Callable[[Any, Any], object] | None = None

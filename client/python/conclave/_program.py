@@ -27,12 +27,15 @@ def find_program(given: str | os.PathLike[str] | None) -> str:
     return os.path.abspath(program) if "/" in program else program
 
 
-def connection_settings(endpoints: str | Sequence[str] | None, certs_dir: str | os.PathLike[str] | None, user: str | None,
-                        password: str | None, env: Mapping[str, str] | None) -> tuple[dict[str, str | None], dict[str, str]]:
+def connection_settings(
+    endpoints: str | Sequence[str] | None, certs_dir: str | os.PathLike[str] | None, user: str | None, password: str | None, env: Mapping[str, str] | None
+) -> tuple[dict[str, str | None], dict[str, str]]:
     """Returns the connection flags, with None for those that are not given, and the whole environment of conclavectl."""
     variables = {"ETCDCTL_USER": user, "ETCDCTL_PASSWORD": password, "ETCDCTL_AUTH_JWT_TOKEN": "" if user else None}
-    flags = {"--endpoints": endpoints if endpoints is None or isinstance(endpoints, str) else ",".join(endpoints),
-             "--certs-dir": None if certs_dir is None else os.fspath(certs_dir) and os.path.abspath(certs_dir)}
+    flags = {
+        "--endpoints": endpoints if endpoints is None or isinstance(endpoints, str) else ",".join(endpoints),
+        "--certs-dir": None if certs_dir is None else os.fspath(certs_dir) and os.path.abspath(certs_dir),
+    }
     return flags, {**os.environ, **(env or {}), **{key: text for key, text in variables.items() if text is not None}}
 
 
@@ -44,8 +47,14 @@ def start_error(error: OSError) -> Error:
 def read_leader(command: list[str], environment: dict[str, str], name: str) -> Leader | None:
     """Returns the leader, or None if there is none. `command` has the program and its connection flags. Raises Error."""
     try:
-        done = subprocess.run([*command, "elect", "--write-out=json", "--status=true", "--", name], env=environment, check=False,
-                              stdin=subprocess.DEVNULL, capture_output=True, start_new_session=True)
+        done = subprocess.run(
+            [*command, "elect", "--write-out=json", "--status=true", "--", name],
+            env=environment,
+            check=False,
+            stdin=subprocess.DEVNULL,
+            capture_output=True,
+            start_new_session=True,
+        )
         leader = json.loads(done.stdout)["leader"]
     except OSError as error:
         raise start_error(error) from error

@@ -50,8 +50,9 @@ class LiveValues:
         self._tracked: dict[bytes, bytes] = {}
 
     def _start_puts(self, seconds: float, seed: int) -> "subprocess.Popen[str]":
-        return self._bench.start("--op=put", *self._dataset.arguments(), "--warm-up=0", f"--duration={seconds}",
-                                 f"--seed={seed}", f"--rate={self._options.rate}", "--timeout=60")
+        return self._bench.start(
+            "--op=put", *self._dataset.arguments(), "--warm-up=0", f"--duration={seconds}", f"--seed={seed}", f"--rate={self._options.rate}", "--timeout=60"
+        )
 
     def fill(self) -> None:
         """Puts every key once."""
@@ -72,21 +73,24 @@ class LiveValues:
                 disk, kept = disk_bytes(self._member.data_dir), self._live_bytes + retained * self._pair_bytes
                 samples.append((disk, kept))
                 if len(samples) % PRINT_EVERY_SAMPLES == 0:
-                    print(f"disk {disk / MIB:,.0f} MiB, live and retained {kept / MIB:,.0f} MiB, "
-                          f"peak memory {peak_memory_mib(self._member):.0f} MiB", flush=True)
+                    print(
+                        f"disk {disk / MIB:,.0f} MiB, live and retained {kept / MIB:,.0f} MiB, peak memory {peak_memory_mib(self._member):.0f} MiB", flush=True
+                    )
 
             with Repeated(sample, SAMPLE_EVERY_S):
                 report = self._bench.result(self._start_puts(self._options.seconds, seed=1))
             sample()
         disk, kept = map(max, zip(*samples, strict=True))
-        return [Figure("puts", report["ops_per_s"], "/s"),
-                Figure("longest gap between puts", report["longest_gap_ms"], "ms"),
-                # Space is in a steady state only after most of the loaded values have been replaced.
-                Figure("overwrites per key", report["operations"] / self._dataset.keys, "puts", at_least=1),
-                Figure("compactions", compactor.compactions, "calls", at_least=2),
-                Figure("peak size of the data directory", disk / MIB, "MiB"),
-                Figure("peak of live and retained bytes", kept / MIB, "MiB"),
-                Figure("peak size / live and retained", disk / kept, "times", at_most=self._options.space_factor)]
+        return [
+            Figure("puts", report["ops_per_s"], "/s"),
+            Figure("longest gap between puts", report["longest_gap_ms"], "ms"),
+            # Space is in a steady state only after most of the loaded values have been replaced.
+            Figure("overwrites per key", report["operations"] / self._dataset.keys, "puts", at_least=1),
+            Figure("compactions", compactor.compactions, "calls", at_least=2),
+            Figure("peak size of the data directory", disk / MIB, "MiB"),
+            Figure("peak of live and retained bytes", kept / MIB, "MiB"),
+            Figure("peak size / live and retained", disk / kept, "times", at_most=self._options.space_factor),
+        ]
 
     def crash(self) -> list[Figure]:
         """Kills the member under load, right after it has acknowledged overwrites of the tracked keys, and restarts it."""
@@ -103,8 +107,10 @@ class LiveValues:
             finally:
                 puts.kill()
         took = restart_s(self._member, b"tracked/0")
-        return [Figure("peak memory under load", memory, "MiB", at_most=self._options.rss_max),
-                Figure("kill -9 to the first get", took, "s", at_most=self._options.after_restart_within)]
+        return [
+            Figure("peak memory under load", memory, "MiB", at_most=self._options.rss_max),
+            Figure("kill -9 to the first get", took, "s", at_most=self._options.after_restart_within),
+        ]
 
     def verify(self) -> list[Figure]:
         """Checks that each tracked key has its latest value, and that every other key has a value that was put there."""
@@ -113,8 +119,7 @@ class LiveValues:
                 found = [pair.value for pair in connection.call("KV.Range", key=key).kvs]
                 assert found == [value], f"{key!r} does not have its last acknowledged value after kill -9"
         range_keys = max(1, min(self._dataset.keys, MIB // self._pair_bytes))
-        report = self._bench.run("--op=verify", *self._dataset.arguments(), f"--range-keys={range_keys}", "--outstanding=4",
-                                 "--timeout=60")
+        report = self._bench.run("--op=verify", *self._dataset.arguments(), f"--range-keys={range_keys}", "--outstanding=4", "--timeout=60")
         return [Figure("values verified after the restart", report["operations"], "keys", at_least=self._dataset.keys)]
 
     def settle(self) -> list[Figure]:
@@ -128,9 +133,11 @@ class LiveValues:
             before, disk = disk, disk_bytes(self._member.data_dir)
             if disk < before:
                 shrank_at = time.monotonic()
-        return [Figure("final size of the data directory", disk / MIB, "MiB"),
-                Figure("final size / live", disk / self._live_bytes, "times", at_most=self._options.space_factor),
-                Figure("peak memory after the restart", peak_memory_mib(self._member), "MiB", at_most=self._options.rss_max)]
+        return [
+            Figure("final size of the data directory", disk / MIB, "MiB"),
+            Figure("final size / live", disk / self._live_bytes, "times", at_most=self._options.space_factor),
+            Figure("peak memory after the restart", peak_memory_mib(self._member), "MiB", at_most=self._options.rss_max),
+        ]
 
 
 def measure(options: argparse.Namespace) -> list[Figure]:

@@ -93,16 +93,27 @@ def leader_changes(cluster: Cluster) -> list[int]:
 
 def saturate(options: argparse.Namespace, cluster: Cluster, dataset: Dataset) -> list[Figure]:
     """Sends puts to all members under compaction, and returns the figures of that load."""
-    command = [options.bench, "--json", f"--endpoints={','.join(cluster.endpoints)}", *dataset.arguments(), "--op=put",
-               f"--outstanding={options.outstanding}", "--warm-up=0", f"--duration={options.seconds}", f"--timeout={HANG_LIMIT_S}"]
+    command = [
+        options.bench,
+        "--json",
+        f"--endpoints={','.join(cluster.endpoints)}",
+        *dataset.arguments(),
+        "--op=put",
+        f"--outstanding={options.outstanding}",
+        "--warm-up=0",
+        f"--duration={options.seconds}",
+        f"--timeout={HANG_LIMIT_S}",
+    ]
     with Compactor(cluster.endpoints[0], compaction_period_s(options.seconds)) as compactor:
         report = json.loads(subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout)
     if report["errors"]:
         print(f"the first put that failed: {report['first_error']}", flush=True)
-    return [Figure("puts", report["ops_per_s"], "/s"),
-            Figure("failed puts", report["errors"], "calls", at_most=0),
-            Figure("longest gap between puts", report["longest_gap_ms"], "ms"),
-            Figure("compactions", compactor.compactions, "calls", at_least=2)]
+    return [
+        Figure("puts", report["ops_per_s"], "/s"),
+        Figure("failed puts", report["errors"], "calls", at_most=0),
+        Figure("longest gap between puts", report["longest_gap_ms"], "ms"),
+        Figure("compactions", compactor.compactions, "calls", at_least=2),
+    ]
 
 
 def measure(options: argparse.Namespace) -> list[Figure]:
@@ -117,10 +128,12 @@ def measure(options: argparse.Namespace) -> list[Figure]:
         figures = saturate(options, cluster, dataset)
         expired = sum(holder.count_expired() for holder in holders)
         changes = max(after - earlier for after, earlier in zip(leader_changes(cluster), before, strict=True))
-    return [*figures,
-            Figure("longest time between successful renewals", max(holder.longest_interval_s for holder in holders), "s"),
-            Figure("expired leases", expired, "leases", at_most=0),
-            Figure("leader changes", changes, "changes", at_most=0)]
+    return [
+        *figures,
+        Figure("longest time between successful renewals", max(holder.longest_interval_s for holder in holders), "s"),
+        Figure("expired leases", expired, "leases", at_most=0),
+        Figure("leader changes", changes, "changes", at_most=0),
+    ]
 
 
 def add_options(parser: argparse.ArgumentParser) -> None:

@@ -1,6 +1,6 @@
 """Whether programs that know the API as JSON get on with a real member: etcd3gw, browsers, WebSockets.
 
-    python3 -m e2e gateway
+python3 -m e2e gateway
 """
 
 import base64
@@ -63,12 +63,12 @@ def watches(client: etcd3gw.Etcd3Client, member: Member) -> None:
     writer.join()
     expect("the events of a prefix", seen, [b"0", b"1", b"2", b"3", b"4"])
     cancel()
-    wait_until(lambda: member.metric("etcd_debugging_mvcc_watcher_total") == watchers, HANG_LIMIT_S,
-               "the end of the watch of a client that has left")
+    wait_until(lambda: member.metric("etcd_debugging_mvcc_watcher_total") == watchers, HANG_LIMIT_S, "the end of the watch of a client that has left")
 
 
 def pages(member: Member) -> None:
     """A page of another site, also one whose name has come to mean this machine, writes nothing."""
+
     def put(**headers: str) -> int:
         connection = http.client.HTTPConnection("127.0.0.1", member.client_port, timeout=HANG_LIMIT_S)
         connection.request("POST", "/v3/kv/put", '{"key":"cGFnZQ=="}', headers)
@@ -91,8 +91,11 @@ def nested(client: etcd3gw.Etcd3Client) -> None:
         for _ in range(levels):
             txn = {"success": [{"request_txn": txn}]}
         response = client.session.post(client.get_url("/kv/txn"), json=txn, timeout=HANG_LIMIT_S)
-        expect(f"{levels} nested transactions", (response.status_code, response.text.count("response_txn"), client.get(key)),
-               (200, levels, [b"v" * 100]) if levels < 200 else (400, 0, []))
+        expect(
+            f"{levels} nested transactions",
+            (response.status_code, response.text.count("response_txn"), client.get(key)),
+            (200, levels, [b"v" * 100]) if levels < 200 else (400, 0, []),
+        )
 
 
 def texts(stream) -> Iterator[dict]:
@@ -108,13 +111,18 @@ def texts(stream) -> Iterator[dict]:
 
 def dialogue(member: Member) -> None:
     """A watch over a WebSocket gets another request while it goes on."""
+
     def say(text: str) -> None:
         connection.sendall(bytes([0x81, 0x80 | len(text), 0, 0, 0, 0]) + text.encode())
 
     with socket.create_connection(("127.0.0.1", member.client_port), HANG_LIMIT_S) as connection:
         key = base64.b64encode(b"0123456789abcdef").decode()
-        connection.sendall(("GET /v3/watch HTTP/1.1\r\nHost: a\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n"
-                            f"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: {key}\r\n\r\n").encode())
+        connection.sendall(
+            (
+                "GET /v3/watch HTTP/1.1\r\nHost: a\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n"
+                f"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: {key}\r\n\r\n"
+            ).encode()
+        )
         stream = connection.makefile("rb")
         expect("the answer to a WebSocket", stream.readline().split()[1], b"101")
         while stream.readline() != b"\r\n":
@@ -129,13 +137,11 @@ def dialogue(member: Member) -> None:
 def long_watch_requests(member: Member) -> None:
     """Long messages of a stream are converted on another thread. They keep their order among the short ones."""
     sizes = {1: 100_000, 2: 3, 3: 3000, 4: 100_000, 5: 3}
-    body = "".join(json.dumps({"create_request": {"key": base64.b64encode(b"k" * size).decode(), "watch_id": watch_id}})
-                   for watch_id, size in sizes.items())
+    body = "".join(json.dumps({"create_request": {"key": base64.b64encode(b"k" * size).decode(), "watch_id": watch_id}}) for watch_id, size in sizes.items())
     connection = http.client.HTTPConnection("127.0.0.1", member.client_port, timeout=HANG_LIMIT_S)
     connection.request("POST", "/v3/watch", body)
     response = connection.getresponse()
-    expect("the order of long and short watch requests",
-           [int(json.loads(response.readline())["result"]["watch_id"]) for _ in sizes], list(sizes))
+    expect("the order of long and short watch requests", [int(json.loads(response.readline())["result"]["watch_id"]) for _ in sizes], list(sizes))
     connection.close()
     connection.request("POST", "/v3/watch", '{"create_request":' + " " * 100_000 + "}")
     expect("a long watch request that is malformed", connection.getresponse().status, 400)

@@ -50,6 +50,7 @@ def wait_for_delete(member: Member, keys: int) -> None:
         count = count_keys(member)
         assert count in (0, keys), f"{member.name} serves a part of the delete: {count} keys"
         return count == 0
+
     wait_until(is_empty, 10 * HANG_LIMIT_S, f"the delete on {member.name}")
 
 

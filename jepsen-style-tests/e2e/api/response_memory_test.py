@@ -1,6 +1,6 @@
 """A member's memory stays near --range-memory-bytes while clients of every protocol ask for ten times as much.
 
-    python3 -m e2e response_memory [unittest's arguments]
+python3 -m e2e response_memory [unittest's arguments]
 """
 
 import base64
@@ -68,8 +68,11 @@ class ResponseMemoryTest(ListenerTest):
     def test_a_burst_of_gets_and_transactions_is_answered(self):
         get = {"request_range": {"key": b"large"}}
         with self.bounded():
-            for method, fields in (("KV.Range", {"key": b"large"}), ("KV.Txn", {"success": [get]}),
-                                   ("KV.Txn", {"success": [get, {"request_put": {"key": b"small"}}]})):
+            for method, fields in (
+                ("KV.Range", {"key": b"large"}),
+                ("KV.Txn", {"success": [get]}),
+                ("KV.Txn", {"success": [get, {"request_put": {"key": b"small"}}]}),
+            ):
                 for call in [self.client.call_later(method, **fields) for _ in range(CLIENTS)]:
                     self.assertIn(VALUE, call.result().SerializeToString())
 
@@ -93,6 +96,7 @@ class ResponseMemoryTest(ListenerTest):
             while len(events) < 2:
                 events += [(event.kv.value == VALUE, event.prev_kv.value == VALUE) for event in next(stream).events]
             return events
+
         with self.bounded(), ThreadPoolExecutor(len(streams)) as pool:
             results = pool.map(read, streams)
             self.client.call("KV.Put", key=b"large", value=VALUE)

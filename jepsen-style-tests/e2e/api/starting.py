@@ -32,8 +32,9 @@ class Started:
         self.log_path = log_path
         inherited = {name: value for name, value in os.environ.items() if not name.startswith(("ETCD_", "CONCLAVE_"))}
         with open(log_path, "wb") as log:
-            self.process = subprocess.Popen(["setpriv", "--pdeathsig", "KILL", "--", *command], stdin=subprocess.DEVNULL,
-                                            stdout=log, stderr=log, env=inherited | environment)
+            self.process = subprocess.Popen(
+                ["setpriv", "--pdeathsig", "KILL", "--", *command], stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=inherited | environment
+            )
 
     def log(self) -> str:
         with open(self.log_path, encoding="utf-8", errors="replace") as log:
@@ -80,9 +81,15 @@ class Place:
 
     def settings(self) -> dict[str, str]:
         client = f"http://127.0.0.1:{self.client_port}"
-        return {"name": self.name, "data-dir": self.data_dir, "listen-client-urls": client, "advertise-client-urls": client,
-                "listen-peer-urls": self.peer_url, "initial-advertise-peer-urls": self.peer_url,
-                "initial-cluster": f"{self.name}={self.peer_url}"}
+        return {
+            "name": self.name,
+            "data-dir": self.data_dir,
+            "listen-client-urls": client,
+            "advertise-client-urls": client,
+            "listen-peer-urls": self.peer_url,
+            "initial-advertise-peer-urls": self.peer_url,
+            "initial-cluster": f"{self.name}={self.peer_url}",
+        }
 
     def start(self, *flags: str, environment: dict[str, str] | None = None, **changes: str) -> Started:
         """With these flags besides the usual ones, of which `changes` replaces some."""
@@ -113,25 +120,31 @@ class Place:
 
 def flags_of_etcd(a: Place, _b: Place) -> None:
     """What unit files of etcd have in them: checks that are always made, TLS without a URL that uses it."""
-    started = a.start("--experimental-initial-corrupt-check=true", "--tls-max-version=TLS1.3", "--feature-gates=AllBeta=true",
-                      "--log-outputs=stderr,", initial_cluster=f"a={a.peer_url},").must_serve()
-    for line in ("--experimental-initial-corrupt-check changes nothing", "--tls-max-version: ignored",
-                 "enabled capabilities for version"):
+    started = a.start(
+        "--experimental-initial-corrupt-check=true",
+        "--tls-max-version=TLS1.3",
+        "--feature-gates=AllBeta=true",
+        "--log-outputs=stderr,",
+        initial_cluster=f"a={a.peer_url},",
+    ).must_serve()
+    for line in ("--experimental-initial-corrupt-check changes nothing", "--tls-max-version: ignored", "enabled capabilities for version"):
         assert line in started.log(), f"no {line!r} in:\n{started.log()}"
 
 
 def unsupported_flags(a: Place, _b: Place) -> None:
     """All of them are named at once, and nothing is left behind."""
-    a.start("--proxy=on", "--discovery-token=abc", "--max-txn-ops=0").must_refuse(
-        "--discovery-token, --proxy: not supported", "--max-txn-ops: ")
+    a.start("--proxy=on", "--discovery-token=abc", "--max-txn-ops=0").must_refuse("--discovery-token, --proxy: not supported", "--max-txn-ops: ")
     assert not os.path.exists(a.data_dir)
     a.start().must_serve()
 
 
 def addresses(a: Place, _b: Place) -> None:
     """One address, written in two ways."""
-    a.start(listen_peer_urls=f"http://[::1]:{a.peer_port}", initial_advertise_peer_urls=f"http://[::1]:{a.peer_port}",
-            initial_cluster=f"a=http://[0:0::1]:{a.peer_port}").must_serve()
+    a.start(
+        listen_peer_urls=f"http://[::1]:{a.peer_port}",
+        initial_advertise_peer_urls=f"http://[::1]:{a.peer_port}",
+        initial_cluster=f"a=http://[0:0::1]:{a.peer_port}",
+    ).must_serve()
 
 
 def fresh_disks(a: Place, _b: Place) -> None:
@@ -251,8 +264,17 @@ def probes(a: Place, b: Place) -> None:
 
 
 WAYS: list[Callable[[Place, Place], None]] = [
-    flags_of_etcd, unsupported_flags, addresses, fresh_disks, renamed, files, log_files, service,
-    forgotten_flag, forgotten_flag_unheard, probes,
+    flags_of_etcd,
+    unsupported_flags,
+    addresses,
+    fresh_disks,
+    renamed,
+    files,
+    log_files,
+    service,
+    forgotten_flag,
+    forgotten_flag_unheard,
+    probes,
 ]
 
 
@@ -262,8 +284,7 @@ def run(way: Callable[[Place, Place], None], program: str) -> None:
     with tempfile.TemporaryDirectory(prefix="conclave-test-starting-") as directory:
         numbers = [port.number for port in ports]
         try:
-            way(Place(program, directory, "a", numbers[0], numbers[1], started),
-                Place(program, directory, "b", numbers[2], numbers[3], started))
+            way(Place(program, directory, "a", numbers[0], numbers[1], started), Place(program, directory, "b", numbers[2], numbers[3], started))
         except BaseException:
             for one in started:
                 print(f"-- {os.path.basename(one.log_path)}:\n{one.log()[-4000:]}", file=sys.stderr)

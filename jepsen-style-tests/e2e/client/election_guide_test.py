@@ -16,8 +16,11 @@ def token_of(shell, name):
 
 
 def main():
-    with (tempfile.TemporaryDirectory() as folder, ProductionCluster(Binary.of(SERVER)) as cluster,
-          Shell(pathlib.Path(folder), cluster.environment | {"ETCDCTL_ENDPOINTS": cluster.members[0].client_url}) as shell):
+    with (
+        tempfile.TemporaryDirectory() as folder,
+        ProductionCluster(Binary.of(SERVER)) as cluster,
+        Shell(pathlib.Path(folder), cluster.environment | {"ETCDCTL_ENDPOINTS": cluster.members[0].client_url}) as shell,
+    ):
         leader = f"{shlex.quote(EXAMPLES)}/election_snippets"
         shell.run(f"{leader} a & a=$!")
         first = token_of(shell, "a")

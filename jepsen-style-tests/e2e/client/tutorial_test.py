@@ -20,16 +20,20 @@ PORTS = ("2379", "22379", "32379", "2380", "22380", "32380")  # of scripts/quick
 REPEATED = ("conclavectl status", "conclavectl get --prefix scheduler/ --keys-only")
 OMITTED = "..."
 # Parts of the output that differ between runs.
-VARYING = re.compile("|".join([
-    r"(?<=127\.0\.0\.1:)\d+",
-    r"\bm\d\b",
-    r"(?<=\(term )\d+",
-    r"(?<= Conclave ).*",  # version, lag and size of a member
-    r"(?<=^lease )[0-9a-f]+",
-    r"(?<=scheduler/)[0-9a-f]+",
-    r"(?<=remaining\()\d+",
-    r"\d{4}-\S+Z \S+",  # time and author of a version
-]))
+VARYING = re.compile(
+    "|".join(
+        [
+            r"(?<=127\.0\.0\.1:)\d+",
+            r"\bm\d\b",
+            r"(?<=\(term )\d+",
+            r"(?<= Conclave ).*",  # version, lag and size of a member
+            r"(?<=^lease )[0-9a-f]+",
+            r"(?<=scheduler/)[0-9a-f]+",
+            r"(?<=remaining\()\d+",
+            r"\d{4}-\S+Z \S+",  # time and author of a version
+        ]
+    )
+)
 
 
 def steps(page):
@@ -84,8 +88,9 @@ def make_checkout(folder, quickstart):
 
 def main():
     free = dict(zip(PORTS, reserve_ports(len(PORTS)), strict=True))
-    page, quickstart = (re.sub(rf"\b({'|'.join(PORTS)})\b", lambda port: str(free[port[0]].number), path.read_text())
-                        for path in (PAGE, REPOSITORY / "scripts/quickstart"))
+    page, quickstart = (
+        re.sub(rf"\b({'|'.join(PORTS)})\b", lambda port: str(free[port[0]].number), path.read_text()) for path in (PAGE, REPOSITORY / "scripts/quickstart")
+    )
     with tempfile.TemporaryDirectory() as folder:
         checkout = pathlib.Path(folder, "a checkout")
         make_checkout(checkout, quickstart)

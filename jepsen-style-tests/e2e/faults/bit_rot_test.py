@@ -1,6 +1,6 @@
 """Members repair corrupt values and tables from each other without exiting, and a store without a healthy peer can be salvaged.
 
-    python3 -m e2e bit_rot [unittest's arguments]
+python3 -m e2e bit_rot [unittest's arguments]
 """
 
 import pathlib
@@ -49,7 +49,7 @@ class BitRotTest(ListenerTest):
         self.revision = call(self.member, "KV.Range", key=b"none").header.revision
         pairs = list((LARGE | SMALL).items())
         for at in range(0, len(pairs), 5):
-            call(self.member, "KV.Txn", success=[{"request_put": {"key": key, "value": value}} for key, value in pairs[at:at + 5]])
+            call(self.member, "KV.Txn", success=[{"request_put": {"key": key, "value": value}} for key, value in pairs[at : at + 5]])
         # One flush writes all these keys, so the tests know which of them share a block.
         for member in self.members:
             pairs_of(member)
@@ -70,12 +70,15 @@ class BitRotTest(ListenerTest):
             pathlib.Path(member.log_path).unlink()
         self.cluster.start()
         self.eventually(lambda: all(member.metric("conclave_scrub_passes_total") for member in self.members), "the scrubbers")
-        self.eventually(lambda: all(pathlib.Path(member.log_path).read_text().count("connected to member") >= len(self.members) - 1
-                                    for member in self.members), "all connections")
+        self.eventually(
+            lambda: all(pathlib.Path(member.log_path).read_text().count("connected to member") >= len(self.members) - 1 for member in self.members),
+            "all connections",
+        )
 
     def await_repairs(self, member, count):
-        self.eventually(lambda: member.metric("conclave_store_repairs_total") >= count and
-                        member.metric("conclave_store_corruptions") == 0, f"the repairs of {member.name}")
+        self.eventually(
+            lambda: member.metric("conclave_store_repairs_total") >= count and member.metric("conclave_store_corruptions") == 0, f"the repairs of {member.name}"
+        )
 
     def test_scrubbers_repair_all_members_at_once(self):
         self.fill(3)
@@ -138,8 +141,11 @@ class BitRotTest(ListenerTest):
             return key
 
         self.assertEqual(pairs_of(member, key=(key := rotten())), {key: LARGE[key]})
-        self.assertTrue(call(member, "KV.Txn", compare=[{"key": (key := rotten()), "target": "VALUE", "value": LARGE[key]}],
-                             success=[{"request_put": {"key": b"written"}}]).succeeded)
+        self.assertTrue(
+            call(
+                member, "KV.Txn", compare=[{"key": (key := rotten()), "target": "VALUE", "value": LARGE[key]}], success=[{"request_put": {"key": b"written"}}]
+            ).succeeded
+        )
         self.assertEqual(call(member, "KV.Put", key=(key := rotten()), ignore_value=True, prev_kv=True).prev_kv.value, LARGE[key])
         with rpc.Connection(member.client_address) as connection:
             request = rpc.request_of("Watch.Watch", create_request={"key": (key := rotten()), "start_revision": self.revision})
@@ -180,8 +186,9 @@ class BitRotTest(ListenerTest):
 
     def test_a_lost_table_sector_fails_lists_until_the_store_is_replaced(self) -> None:
         self.fill(3)
-        for member, method, fields in zip(self.members, ("KV.Range", "KV.Txn", "KV.Range"),
-                                          (ALL, {"success": [{"request_range": ALL}]}, ALL | {"sort_target": "MOD"}), strict=True):
+        for member, method, fields in zip(
+            self.members, ("KV.Range", "KV.Txn", "KV.Range"), (ALL, {"success": [{"request_range": ALL}]}, ALL | {"sort_target": "MOD"}), strict=True
+        ):
             corrupt(member, SMALL[b"small/130"], bytes(512))
             with self.assertRaises(grpc.RpcError) as failure:
                 call(member, method, **fields)
@@ -194,8 +201,12 @@ class BitRotTest(ListenerTest):
         self.fill(3)
         for member in self.members:
             corrupt(member, LARGE[b"large/007"])
-        for method, fields in (("KV.Range", {"key": b"large/007"}), ("KV.Range", ALL), ("Maintenance.HashKV", {}),
-                               ("KV.Put", {"key": b"large/007", "ignore_value": True})):
+        for method, fields in (
+            ("KV.Range", {"key": b"large/007"}),
+            ("KV.Range", ALL),
+            ("Maintenance.HashKV", {}),
+            ("KV.Put", {"key": b"large/007", "ignore_value": True}),
+        ):
             with self.assertRaises(grpc.RpcError) as failure:
                 call(self.member, method, **fields)
             self.assertEqual(failure.exception.code(), grpc.StatusCode.DATA_LOSS)
@@ -222,6 +233,7 @@ class BitRotTest(ListenerTest):
 
         def files():
             return {path: path.read_bytes() for path in pathlib.Path(self.member.data_dir).rglob("*") if path.is_file()}
+
         before = files()
         span, _, key, node, _ = (line.split('"') for line in self.ctl(*salvage).splitlines())
         self.assertTrue(files() == before, "the salvage has changed the data directory")

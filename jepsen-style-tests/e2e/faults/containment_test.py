@@ -1,6 +1,6 @@
 """A member with a full disk or without a leader sends its clients to the others, and voters are spread over zones.
 
-    python3 -m e2e containment
+python3 -m e2e containment
 """
 
 import queue

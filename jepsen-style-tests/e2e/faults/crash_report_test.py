@@ -19,10 +19,10 @@ class CrashReportTest(unittest.TestCase):
         for number in (signal.SIGSEGV, signal.SIGABRT, signal.SIGBUS):
             log = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()), "log")
             with self.subTest(number.name), Cluster(Binary.of(SERVER), 1, False, (f"--log-outputs={log}", "--log-format=json")) as cluster:
-                member, = cluster.members
+                (member,) = cluster.members
                 member.send_signal(number)
                 self.assertEqual(member.wait_exited(), -number)
-                record, = (record for record in map(json.loads, log.read_text().splitlines()) if record["level"] == "fatal")
+                (record,) = (record for record in map(json.loads, log.read_text().splitlines()) if record["level"] == "fatal")
                 for report in (member.log(), record["msg"]):
                     self.assertIn(f"{number.name} received", report)
                     self.assertRegex(report, r"\n +@ .* conclave::server::[A-Z]\w+::")  # a caller, wherever the thread was
@@ -39,7 +39,7 @@ class ContainerTest(unittest.TestCase):
         wrapper.write_text(f'#!/bin/sh\nexec unshare --map-root-user --pid --kill-child "{SERVER}" "$@"\n')
         wrapper.chmod(0o755)
         with Cluster(Binary.of(str(wrapper))) as cluster:
-            member, = cluster.members
+            (member,) = cluster.members
             os.kill(int(subprocess.check_output(["pgrep", "-P", str(member.pid)])), signal.SIGSEGV)
             self.assertEqual(member.wait_exited(), 128 + signal.SIGABRT)
             self.assertIn("SIGSEGV received", member.log())

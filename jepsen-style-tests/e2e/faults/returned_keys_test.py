@@ -1,6 +1,6 @@
 """Members find a deleted key that has returned, and repair it from a peer. A single member raises the alarm and can be salvaged.
 
-    python3 -m e2e returned_keys [unittest's arguments]
+python3 -m e2e returned_keys [unittest's arguments]
 """
 
 import ctypes

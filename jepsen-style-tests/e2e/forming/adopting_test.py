@@ -1,6 +1,6 @@
 """A cluster that etcd's flags created changes to --join in a rolling restart, and then heals by itself.
 
-    python3 -m e2e forming_adopting
+python3 -m e2e forming_adopting
 """
 
 import json

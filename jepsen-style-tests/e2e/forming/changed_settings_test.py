@@ -1,6 +1,6 @@
 """Members whose settings have changed, or no longer describe their cluster.
 
-    python3 -m e2e forming_changed_settings
+python3 -m e2e forming_changed_settings
 """
 
 import json
@@ -83,6 +83,7 @@ class ChangedSettingsTest(unittest.TestCase):
             def listed():
                 members = json.loads(nodes.ctl("member", "list", "-w", "json", via=[first]))["members"]
                 return [member["peerURLs"] for member in members if member["ID"] == ids[1]]
+
             moved.wait(lambda: listed() == [[moved.peer_url]], "the new peer URL in the member list")
             self.assertEqual(moved.ids(), ids)
 
@@ -103,6 +104,7 @@ class ChangedSettingsTest(unittest.TestCase):
 
             def listed():
                 return {url for member in json.loads(nodes.ctl("member", "list", "-w", "json"))["members"] for url in member["peerURLs"]}
+
             nodes[0].wait(lambda: listed() == {node.peer_url for node in nodes}, "the new peer URLs in the member list")
 
     def test_a_member_learns_of_its_removal_after_all_its_peers_were_replaced(self):

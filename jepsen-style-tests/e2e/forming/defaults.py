@@ -62,8 +62,16 @@ wait $! || echo "status $?"
 def run_isolated(script: str) -> str:
     environment = CLEAN_ENVIRONMENT | {"PATH": f"{BIN}:{CLEAN_ENVIRONMENT['PATH']}:/usr/sbin", "no_proxy": "*"}
     with tempfile.TemporaryDirectory(prefix="conclave-test-defaults-") as directory:
-        done = subprocess.run([*ISOLATED, "bash", "-ec", f"ip link set lo up\n{script}"], cwd=directory, env=environment, text=True,
-                              stdin=subprocess.DEVNULL, capture_output=True, timeout=HANG_LIMIT_S, check=False)
+        done = subprocess.run(
+            [*ISOLATED, "bash", "-ec", f"ip link set lo up\n{script}"],
+            cwd=directory,
+            env=environment,
+            text=True,
+            stdin=subprocess.DEVNULL,
+            capture_output=True,
+            timeout=HANG_LIMIT_S,
+            check=False,
+        )
     assert done.returncode == 0, done.stdout + done.stderr
     return done.stdout
 
@@ -73,9 +81,18 @@ def main() -> int:
         print("SKIPPED: forming_defaults: this machine does not allow namespaces")
         return SKIPPED
     settings = " ".join(re.findall(r"^ETCD_.*", blocks("production.md", "3. Start the members")[0], re.MULTILINE))
-    output = run_isolated("\n".join([
-        *blocks("production.md", "1. Create the certificates"), f"settings='{settings.replace('/etc/conclave', 'certs')}'", FOUR_MACHINES,
-        *blocks("production.md", "Connect as the administrator"), "conclavectl cluster status", RENUMBERED]))
+    output = run_isolated(
+        "\n".join(
+            [
+                *blocks("production.md", "1. Create the certificates"),
+                f"settings='{settings.replace('/etc/conclave', 'certs')}'",
+                FOUR_MACHINES,
+                *blocks("production.md", "Connect as the administrator"),
+                "conclavectl cluster status",
+                RENUMBERED,
+            ]
+        )
+    )
     assert re.search(r"^m4 .*spare +https://10.0.0.4:2380", output, re.MULTILINE), output
     assert re.search(r"Authentication: +enabled", output), output
     assert re.findall(r" voter +(\S+)", output) == [f"https://10.0.0.{n}:2380" for n in (1, 2, 3)], output

@@ -1,6 +1,6 @@
 """When nodes create a cluster and when they do not.
 
-    python3 -m e2e forming_first_start
+python3 -m e2e forming_first_start
 """
 
 import json
@@ -37,8 +37,12 @@ class FirstStartTest(unittest.TestCase):
             node, invalid = nodes[0], pathlib.Path(nodes.directory, "invalid")
             invalid.write_text("limits: [")
             node.set_flag("--listen-zookeeper-urls", nodes[1].client_url)
-            for flag, value in (("--rate-limits-file", invalid), ("--zookeeper-sasl-users-file", invalid),
-                                ("--auth-token", f"jwt,sign-method=RS256,priv-key={invalid}"), ("--audit-log", invalid / "log")):
+            for flag, value in (
+                ("--rate-limits-file", invalid),
+                ("--zookeeper-sasl-users-file", invalid),
+                ("--auth-token", f"jwt,sign-method=RS256,priv-key={invalid}"),
+                ("--audit-log", invalid / "log"),
+            ):
                 node.set_flag(flag, value)
                 node.start()
                 self.assertEqual(node.wait_exited(), 1)

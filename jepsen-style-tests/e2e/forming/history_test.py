@@ -1,6 +1,6 @@
 """Machines that return after a recovery, and members that share a cluster ID but not a history.
 
-    python3 -m e2e forming_history_full
+python3 -m e2e forming_history_full
 """
 
 import os

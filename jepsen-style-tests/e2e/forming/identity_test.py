@@ -1,6 +1,6 @@
 """Copied, moved and rolled-back members, reused addresses, and nodes that the leader cannot reach.
 
-    python3 -m e2e forming_identity
+python3 -m e2e forming_identity
 """
 
 import re

@@ -1,6 +1,6 @@
 """The loss of a quorum or of all data directories, and restores with --bootstrap-from.
 
-    python3 -m e2e forming_recovery
+python3 -m e2e forming_recovery
 """
 
 import json
@@ -188,6 +188,7 @@ class RestoreTest(unittest.TestCase):
             def archived(wanted):
                 timelines = json.loads(nodes.ctl("backup", "list", str(archive), "-w", "json"))["timelines"] if archive.exists() else []
                 return any(timeline["restorable"] and timeline["last_revision"] >= wanted for timeline in timelines)
+
             for value in ("first", "last"):
                 nodes.ctl("put", "k", value)
                 old_revision = revision(nodes)

@@ -1,6 +1,6 @@
 """Spares, dead members, removed members, and SIGTERM at each stage of a node's life.
 
-    python3 -m e2e forming_replacing
+python3 -m e2e forming_replacing
 """
 
 import os

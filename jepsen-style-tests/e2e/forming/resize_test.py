@@ -1,6 +1,6 @@
 """`conclavectl cluster resize` and `cluster status`.
 
-    python3 -m e2e forming_resize
+python3 -m e2e forming_resize
 """
 
 import json
@@ -25,8 +25,7 @@ class ResizeTest(unittest.TestCase):
             nodes[1].wait_waiting("is a spare")
             status = cluster_status(nodes)
             self.assertEqual((status["size"], status["formed"]), (1, True))
-            self.assertEqual([(node["name"], node["role"], node["leader"]) for node in status["nodes"]],
-                             [("n0", "voter", True), ("n1", "spare", False)])
+            self.assertEqual([(node["name"], node["role"], node["leader"]) for node in status["nodes"]], [("n0", "voter", True), ("n1", "spare", False)])
             self.assertRegex(nodes.ctl("cluster", "status"), f"n1 +spare +{nodes[1].peer_url} +up")
 
             self.assertIn("Start 1 more node with --join", nodes.ctl("cluster", "resize", "3", "--remove", "n3,n4"))
@@ -46,14 +45,23 @@ class ResizeTest(unittest.TestCase):
             first, second = (voter for voter in cluster.members[:3] if voter is not leader)
 
             def resize():
-                command = [CTL, f"--endpoints={leader.client_url}", f"--certs-dir={cluster.certs}/clients/root",
-                           "cluster", "resize", "3", "--require-healthy", "--timeout=1s"]
+                command = [
+                    CTL,
+                    f"--endpoints={leader.client_url}",
+                    f"--certs-dir={cluster.certs}/clients/root",
+                    "cluster",
+                    "resize",
+                    "3",
+                    "--require-healthy",
+                    "--timeout=1s",
+                ]
                 return subprocess.run(command, env=tool_environment(), text=True, capture_output=True, check=False)
 
             cluster.faults.cut(first, second)
             cluster.faults.reset(second)
-            wait_until(lambda: (done := resize()).returncode == 1 and "are not connected to each other" in done.stderr, HANG_LIMIT_S,
-                       "the command to name the link")
+            wait_until(
+                lambda: (done := resize()).returncode == 1 and "are not connected to each other" in done.stderr, HANG_LIMIT_S, "the command to name the link"
+            )
             cluster.faults.heal()
             wait_until(lambda: resize().returncode == 0, HANG_LIMIT_S, "the command to pass")
 
@@ -87,8 +95,9 @@ class ResizeTest(unittest.TestCase):
                 self.assertEqual(node.terminate(), 0)
             kept[0].kill()
             nodes.ctl("put", "k", "v")
-            kept[1].wait(lambda: [node["name"] for node in cluster_status(nodes)["nodes"] if not node["up"]] == [kept[0].name],
-                         f"only {kept[0].name} to be down")
+            kept[1].wait(
+                lambda: [node["name"] for node in cluster_status(nodes)["nodes"] if not node["up"]] == [kept[0].name], f"only {kept[0].name} to be down"
+            )
             said = nodes.ctl("cluster", "resize", "5", "--require-healthy", "--timeout=1s", status=1)
             self.assertIn(f"{kept[0].name} cannot vote now", said)
             self.assertEqual(cluster_status(nodes)["size"], 3)

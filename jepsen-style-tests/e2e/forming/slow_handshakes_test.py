@@ -1,6 +1,6 @@
 """A member joins and serves linearizable reads although a round trip takes more than a second, as it does if CPU time is short.
 
-    python3 -m e2e forming_slow_handshakes
+python3 -m e2e forming_slow_handshakes
 """
 
 import shutil

@@ -1,6 +1,6 @@
 """Spares and voters that miss a revocation or a CA rotation are reported with the cause.
 
-    python3 -m e2e forming_stale_files
+python3 -m e2e forming_stale_files
 """
 
 import os
@@ -42,8 +42,7 @@ class StaleFilesTest(unittest.TestCase):
         self.spare.wait_waiting("is a spare")
 
     def ctl(self, *words: object) -> str:
-        done = run_ctl("--endpoints", self.voters[1].client_url, "--certs-dir", self.certs / "clients/root", "--command-timeout=3s",
-                       *words, check=False)
+        done = run_ctl("--endpoints", self.voters[1].client_url, "--certs-dir", self.certs / "clients/root", "--command-timeout=3s", *words, check=False)
         return " ".join((done.stdout + done.stderr).split())
 
     def cert(self, *words: str) -> str:

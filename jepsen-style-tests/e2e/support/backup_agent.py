@@ -21,15 +21,21 @@ from e2e.support.settings import CTL
 
 def backup_environment(more: Mapping[str, str] | None = None) -> dict[str, str]:
     """Returns the environment of the commands, with `more` added."""
-    kept = {name: value for name, value in tool_environment().items()
-            if not name.startswith("AWS_") and not name.lower().endswith("_proxy")}
+    kept = {name: value for name, value in tool_environment().items() if not name.startswith("AWS_") and not name.lower().endswith("_proxy")}
     return kept | {"HOME": "/nonexistent", "XDG_CONFIG_HOME": "/nonexistent", "TZ": "UTC", **(more or {})}
 
 
 def backup(*arguments: object, status: int = 0, environment: Mapping[str, str] | None = None) -> str:
     """Runs a command and checks its exit status. Returns its standard output, followed by its standard error."""
-    done = subprocess.run([CTL, "backup", *map(str, arguments)], text=True, capture_output=True, timeout=HANG_LIMIT_S, check=False,
-                          stdin=subprocess.DEVNULL, env=backup_environment(environment))
+    done = subprocess.run(
+        [CTL, "backup", *map(str, arguments)],
+        text=True,
+        capture_output=True,
+        timeout=HANG_LIMIT_S,
+        check=False,
+        stdin=subprocess.DEVNULL,
+        env=backup_environment(environment),
+    )
     assert done.returncode == status, f"{arguments} exited with {done.returncode}: {done.stdout}{done.stderr}"
     return done.stdout + done.stderr
 
@@ -54,8 +60,19 @@ class Agent:
     """A process of `backup run` that uploads every 100 ms, unless `flags` say otherwise. It runs while this is entered."""
 
     def __init__(self, url: str, endpoints: Sequence[str], *flags: str, environment: Mapping[str, str] | None = None, program: str = CTL):
-        self._command = ["setpriv", "--pdeathsig", "KILL", "--", program, "backup", "run", f"--to={url}",
-                         f"--endpoints={','.join(endpoints)}", "--interval=100ms", *flags]
+        self._command = [
+            "setpriv",
+            "--pdeathsig",
+            "KILL",
+            "--",
+            program,
+            "backup",
+            "run",
+            f"--to={url}",
+            f"--endpoints={','.join(endpoints)}",
+            "--interval=100ms",
+            *flags,
+        ]
         self._environment = backup_environment(environment)
 
     def __enter__(self) -> Self:
@@ -76,7 +93,11 @@ class Agent:
         with open(os.path.join(self._directory, "log"), "ab") as log:
             self.process = subprocess.Popen(
                 [*self._command, f"--listen-metrics=127.0.0.1:{self._port.number}", f"--temp-dir={self._directory}"],
-                stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=self._environment)
+                stdin=subprocess.DEVNULL,
+                stdout=log,
+                stderr=log,
+                env=self._environment,
+            )
 
     def kill(self) -> None:
         """Sends SIGKILL, and blocks until the process has exited."""

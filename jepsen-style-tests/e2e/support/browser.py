@@ -33,12 +33,24 @@ class Browser:
         commands, self._commands = os.pipe()
         self._answers, answers = os.pipe()
         # Chromium takes commands from file descriptor 3, answers to 4, and ends when 3 does.
-        words = [self._program, "--headless=new", "--remote-debugging-pipe", f"--user-data-dir={self._directory.name}",
-                 "--disable-gpu", "--disable-dev-shm-usage", "--no-first-run", "--disable-background-networking",
-                 *(["--no-sandbox"] if os.geteuid() == 0 else []), "about:blank"]
+        words = [
+            self._program,
+            "--headless=new",
+            "--remote-debugging-pipe",
+            f"--user-data-dir={self._directory.name}",
+            "--disable-gpu",
+            "--disable-dev-shm-usage",
+            "--no-first-run",
+            "--disable-background-networking",
+            *(["--no-sandbox"] if os.geteuid() == 0 else []),
+            "about:blank",
+        ]
         self._process = subprocess.Popen(
             ["bash", "-c", f'exec 3<&{commands} 4>&{answers}; exec "$@"', "bash", *words],
-            pass_fds=(commands, answers), stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+            pass_fds=(commands, answers),
+            stdout=subprocess.DEVNULL,
+            stderr=subprocess.DEVNULL,
+        )
         os.close(commands)
         os.close(answers)
         try:

@@ -39,7 +39,8 @@ class Caller:
         """A call with the token there is."""
         metadata = (("token", self.token),) if self.token else ()
         return self._connection.undecoded(method).future(
-            message_of(method, **fields).SerializeToString(), metadata=metadata, timeout=HANG_LIMIT_S, wait_for_ready=self._patient)
+            message_of(method, **fields).SerializeToString(), metadata=metadata, timeout=HANG_LIMIT_S, wait_for_ready=self._patient
+        )
 
     def ask(self, method: str, **fields):
         """The same, answered; raises grpc.RpcError."""
@@ -59,12 +60,14 @@ class Caller:
 
     def refusal(self, method: str, **fields) -> str:
         """What the member says against such a call; empty if it serves it. The call is repeated if an election interrupts it."""
+
         def verdict() -> list[str]:
             try:
                 self.call(method, **fields)
             except grpc.RpcError as error:
                 return [] if error.code() in rpc.INTERRUPTED else [error.details()]
             return [""]
+
         return wait_until(verdict, HANG_LIMIT_S, f"an answer to {method}")[0]
 
 

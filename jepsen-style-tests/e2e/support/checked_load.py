@@ -15,7 +15,10 @@ class Clients:
     def __init__(self, program: str, endpoints: Sequence[str], workloads: str, rate: int):
         self._process = subprocess.Popen(
             [program, "--endpoints", ",".join(endpoints), "--workloads", workloads, "--rate", str(rate)],
-            text=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+            text=True,
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+        )
         self._lines: list[dict[str, Any]] = []
 
     def __enter__(self) -> Self:

@@ -41,8 +41,8 @@ class CrashTest:
         running = [member.client_address for member in cluster.members if member.is_running()]
         endpoints = ",".join(running)
         self._load = subprocess.Popen(
-            ["setpriv", "--pdeathsig", "KILL", "--", load, "write", endpoints, self._journal_path, *load_flags],
-            stdout=subprocess.PIPE, text=True)
+            ["setpriv", "--pdeathsig", "KILL", "--", load, "write", endpoints, self._journal_path, *load_flags], stdout=subprocess.PIPE, text=True
+        )
 
     def close(self) -> None:
         self._load.kill()
@@ -54,6 +54,7 @@ class CrashTest:
         def resumed() -> bool:
             assert self._load.poll() is None, "the load has ended"
             return self._journal.acknowledged_since(since_us) >= count
+
         wait_until(resumed, HANG_LIMIT_S, f"{count} acknowledged writes")
 
     def _await_rejoined(self, member: Member) -> None:
@@ -63,14 +64,17 @@ class CrashTest:
         def caught_up() -> bool:
             status = rpc.status_or_none(member.client_address)
             return status is not None and status.raftAppliedIndex >= goal
+
         wait_until(caught_up, REJOIN_WITHIN_S, f"{member.name} applied up to {goal}")
 
     def stop_leader(self, label: str) -> None:
         """The leader is asked to end and does."""
+
         def terminate(leader: Member) -> None:
             status = leader.terminate()
             # etcd ends itself by the signal that it was sent.
             assert status == 0 or self._cluster.binary.kind == "etcd", f"exit status {status} after SIGTERM"
+
         self._lose_leader(label, "stopped", terminate)
 
     def kill_leader(self, label: str) -> None:
@@ -128,8 +132,7 @@ class CrashTest:
         gap = longest_gap_us(self._journal.times_us, began_us, resumed_us)
         self._windows.append((label.split()[0], gap, now_us() - began_us))
         self._happened.append((who.split()[-1], who, began_us, resumed_us))
-        print(f"{label}: {who}; no write acknowledged for {gap / 1000:.0f} ms; all well again after "
-              f"{(now_us() - began_us) / 1000:.0f} ms", flush=True)
+        print(f"{label}: {who}; no write acknowledged for {gap / 1000:.0f} ms; all well again after {(now_us() - began_us) / 1000:.0f} ms", flush=True)
 
     @staticmethod
     def _answers_fresh(member: Member, fence: bytes, timeout_s: float = HANG_LIMIT_S) -> bool:
@@ -175,8 +178,7 @@ class CrashTest:
         return subprocess.run(command, timeout=VERIFY_WITHIN_S).returncode == 0
 
     def _compare(self) -> dict[str, Any]:
-        return compared(find_beside(self._load_program, "conclave-chaos-clients"),
-                        {member.name: member.client_address for member in self._cluster.members})
+        return compared(find_beside(self._load_program, "conclave-chaos-clients"), {member.name: member.client_address for member in self._cluster.members})
 
     def summary(self, kind: str) -> dict:
         """Of the rounds of one kind, in milliseconds."""

@@ -18,16 +18,23 @@ LONG_TTL_S = 1000
 
 def tool_environment() -> dict[str, str]:
     """Returns an environment without the user's settings, in which conclavectl times out only after the hang limit."""
-    inherited = {name: value for name, value in os.environ.items() if not name.startswith(("ETCDCTL_", "CONCLAVE_"))
-                 or name == "CONCLAVE_IO_LANES"}  # for servers that a script starts
+    inherited = {
+        name: value for name, value in os.environ.items() if not name.startswith(("ETCDCTL_", "CONCLAVE_")) or name == "CONCLAVE_IO_LANES"
+    }  # for servers that a script starts
     return inherited | {"ETCDCTL_COMMAND_TIMEOUT": f"{HANG_LIMIT_S}s", "ETCDCTL_DIAL_TIMEOUT": f"{HANG_LIMIT_S}s"}
 
 
-def run_ctl(*arguments: object, stdin: str = "", environment: Mapping[str, str] | None = None,
-            check: bool = True) -> "subprocess.CompletedProcess[str]":
+def run_ctl(*arguments: object, stdin: str = "", environment: Mapping[str, str] | None = None, check: bool = True) -> "subprocess.CompletedProcess[str]":
     """Runs conclavectl without the user's contexts. With `check`, it must succeed."""
-    done = subprocess.run([CTL, *map(str, arguments)], input=stdin, text=True, capture_output=True, timeout=HANG_LIMIT_S, check=False,
-                          env={**tool_environment(), "XDG_CONFIG_HOME": "/nonexistent", **(environment or {})})
+    done = subprocess.run(
+        [CTL, *map(str, arguments)],
+        input=stdin,
+        text=True,
+        capture_output=True,
+        timeout=HANG_LIMIT_S,
+        check=False,
+        env={**tool_environment(), "XDG_CONFIG_HOME": "/nonexistent", **(environment or {})},
+    )
     assert not check or done.returncode == 0, f"{arguments}: {done.stderr}"
     return done
 
@@ -102,8 +109,7 @@ class ToolTest(unittest.TestCase):
     environment: dict[str, str]
 
     def ctl(self, *arguments: str, wrapper: tuple[str, ...] = ()) -> subprocess.CompletedProcess:
-        return subprocess.run([*wrapper, CTL, *arguments], env=self.environment, text=True, capture_output=True,
-                              timeout=HANG_LIMIT_S, stdin=subprocess.DEVNULL)
+        return subprocess.run([*wrapper, CTL, *arguments], env=self.environment, text=True, capture_output=True, timeout=HANG_LIMIT_S, stdin=subprocess.DEVNULL)
 
     def start(self, *arguments: str, wrapper: tuple[str, ...] = ()) -> Started:
         process = Started([*wrapper, CTL, *arguments], self.environment)

@@ -14,8 +14,7 @@ class Driver:
 
     def __init__(self, program: str, cluster: Cluster, mode: str, *arguments: str, user: str = ""):
         endpoints = user + ",".join(cluster.endpoints)
-        self._process = subprocess.Popen([program, mode, endpoints, *arguments], text=True, bufsize=1,
-                                         stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        self._process = subprocess.Popen([program, mode, endpoints, *arguments], text=True, bufsize=1, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
 
     def __enter__(self) -> "Driver":
         return self
@@ -50,7 +49,7 @@ class Driver:
         """Stops the driver's load and returns its counters by name."""
         self.say("finish")
         words = self.line(begins)
-        words = words[len(words) % 2:]
+        words = words[len(words) % 2 :]
         return dict(zip(words[::2], map(int, words[1::2]), strict=True))
 
     def signal(self, number: int) -> None:

@@ -40,9 +40,9 @@ def running_fleet(program: Sequence[str], cluster: Cluster, tls: Tls) -> Iterato
     assert tls.client is not None
     files = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     endpoints = ",".join(member.client_url for member in cluster.members)
-    arguments = ["setpriv", "--pdeathsig", "KILL", "prlimit", f"--nofile={files}", *program, endpoints, str(tls.authority),
-                 tls.client.cert, tls.client.key]
+    arguments = ["setpriv", "--pdeathsig", "KILL", "prlimit", f"--nofile={files}", *program, endpoints, str(tls.authority), tls.client.cert, tls.client.key]
     with subprocess.Popen(arguments, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as process:
+
         def run(command: str, number: int) -> Sessions:
             assert process.stdin is not None and process.stdout is not None
             print(command, number, file=process.stdin, flush=True)

@@ -42,8 +42,9 @@ class Proxy(grpc.GenericRpcHandler):
     def service(self, details: grpc.HandlerCallDetails) -> grpc.RpcMethodHandler:
         return grpc.stream_stream_rpc_method_handler(lambda requests, context: self._forward(details.method, requests, context))
 
-    def _forward(self, method: str, requests: Iterator[bytes], context: grpc.ServicerContext,
-                 metadata: Sequence[tuple[str, str | bytes]] = ()) -> Iterator[bytes]:
+    def _forward(
+        self, method: str, requests: Iterator[bytes], context: grpc.ServicerContext, metadata: Sequence[tuple[str, str | bytes]] = ()
+    ) -> Iterator[bytes]:
         self._calls[method] += 1
         if self._rate_limited and self._calls[method] % 2 == 1 and not method.startswith(NEVER_LIMITED):
             context.abort(grpc.StatusCode.RESOURCE_EXHAUSTED, RATE_LIMITED)

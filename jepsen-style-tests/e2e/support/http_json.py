@@ -9,8 +9,9 @@ from typing import Any
 from cluster import Member
 
 
-def exchange(connection: http.client.HTTPConnection, path: str, body: Mapping[str, Any] | None = None,
-             headers: Mapping[str, str] | None = None) -> tuple[int, str]:
+def exchange(
+    connection: http.client.HTTPConnection, path: str, body: Mapping[str, Any] | None = None, headers: Mapping[str, str] | None = None
+) -> tuple[int, str]:
     """Sends a GET, or a POST with `body`, and closes the connection. Returns the status and the text."""
     with contextlib.closing(connection):
         connection.request("GET" if body is None else "POST", path, None if body is None else json.dumps(body), headers or {})

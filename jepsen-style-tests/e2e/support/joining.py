@@ -1,9 +1,9 @@
 """Nodes that are started with --join, on loopback.
 
-    with Nodes(4, size=3) as nodes:
-        nodes.form()                  # n0, n1 and n2 vote
-        nodes[3].start()
-        nodes[3].wait_waiting("is a spare")
+with Nodes(4, size=3) as nodes:
+    nodes.form()                  # n0, n1 and n2 vote
+    nodes[3].start()
+    nodes[3].wait_waiting("is a spare")
 """
 
 import http.client
@@ -61,10 +61,12 @@ class Node(Member):
 
     def wait(self, condition: Callable[[], T], what: str, every_s: float = 0.05) -> T:
         """Returns the first true result of `condition`. Raises MemberFailed if the process exits, or after the hang limit."""
+
         def checked() -> T:
             if not self.is_running():
                 raise self.failure(f"exited with status {self.exit_status} before {what}")
             return condition()
+
         try:
             return wait_until(checked, HANG_LIMIT_S, what, every_s)
         except TimeoutError as error:
@@ -76,9 +78,11 @@ class Node(Member):
 
     def wait_waiting(self, reason: str) -> str:
         """Blocks until /readyz fails with a text that contains `reason`, and returns the text."""
+
         def waiting() -> str:
             status, text = self.request("/readyz")
             return text if status == 503 and reason in text else ""
+
         return self.wait(waiting, f"/readyz to say {reason!r}")
 
 
@@ -96,7 +100,7 @@ class Nodes(Cluster):
     def _make_members(self, pairs: list[tuple[int, int]]) -> None:
         self.members = [Node(self.binary, f"n{i}", self.directory, *pair) for i, pair in enumerate(pairs)]
         for node in self.members:
-            node.cluster_flags = [*join_flags(self.members[:self._voters]), "--join-insecure", *self._flags]
+            node.cluster_flags = [*join_flags(self.members[: self._voters]), "--join-insecure", *self._flags]
 
     def _start_new(self) -> None:
         """Leaves the start to the test."""
@@ -121,7 +125,7 @@ class Nodes(Cluster):
 
     def form(self) -> list[Node]:
         """Starts the nodes of --join, blocks until they vote, and returns them."""
-        voters = self.members[:self._voters]
+        voters = self.members[: self._voters]
         self.start(voters)
         self.wait_voters(voters)
         return voters
@@ -134,10 +138,12 @@ class Nodes(Cluster):
 
     def wait_voters(self, voters: Sequence[Node]) -> None:
         """Blocks until each of these nodes reports that exactly these nodes vote."""
+
         def agreed() -> bool:
             statuses = [status_of(node, POLL_TIMEOUT_S) for node in voters]
             ids = sorted(status.member_id if status else "" for status in statuses)
             return all(sorted(node.roster().get("voters", ())) == ids for node in voters)
+
         wait_until(agreed, HANG_LIMIT_S, f"the voters to be {[node.name for node in voters]}")
 
     def remove(self, node: Node, stop: bool = False) -> None:
@@ -150,6 +156,7 @@ class Nodes(Cluster):
         def removed() -> bool:
             status, text = other.request("/v3/cluster/member/remove", {"ID": str(member_id)})
             return status == 200 or "member not found" in text
+
         other.wait(removed, f"the removal of {node.name}", every_s=0.25)
 
     def ctl_environment(self, via: Sequence[Node] = ()) -> dict[str, str]:
@@ -158,7 +165,8 @@ class Nodes(Cluster):
 
     def ctl(self, *arguments: str, via: Sequence[Node] = (), status: int = 0) -> str:
         """Runs conclavectl and checks its exit status. Returns its standard output, followed by its standard error."""
-        done = subprocess.run([CTL, *arguments], env=self.ctl_environment(via), text=True, capture_output=True, check=False,
-                              stdin=subprocess.DEVNULL, timeout=2 * HANG_LIMIT_S)
+        done = subprocess.run(
+            [CTL, *arguments], env=self.ctl_environment(via), text=True, capture_output=True, check=False, stdin=subprocess.DEVNULL, timeout=2 * HANG_LIMIT_S
+        )
         assert done.returncode == status, f"{arguments}: exit status {done.returncode}, expected {status}\n{done.stdout}{done.stderr}"
         return done.stdout + done.stderr

@@ -18,8 +18,10 @@ def blocks(page: str, heading: str) -> list[str]:
 
 def restore_steps(source: str, addresses: list[str]) -> dict[str, str]:
     """Returns the blocks of "Restore the cluster" in backup.md by name, for this source and these machines."""
-    headings = ("1. Stop the nodes and move their data aside", "2. Choose the newest source", "3. List the remaining machines",
-                "4. Start from the source")
-    found = [block.replace("SOURCE", source).replace("10.0.0.2,10.0.0.3", ",".join(addresses)).replace("SIZE=2", f"SIZE={len(addresses)}")
-             for heading in headings for block in blocks("backup.md", heading)]
+    headings = ("1. Stop the nodes and move their data aside", "2. Choose the newest source", "3. List the remaining machines", "4. Start from the source")
+    found = [
+        block.replace("SOURCE", source).replace("10.0.0.2,10.0.0.3", ",".join(addresses)).replace("SIZE=2", f"SIZE={len(addresses)}")
+        for heading in headings
+        for block in blocks("backup.md", heading)
+    ]
     return dict(zip(("move_aside", "dry_run", "copy_backup", "list_machines", "name_source", "start", "clean_up"), found, strict=True))

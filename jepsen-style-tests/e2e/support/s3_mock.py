@@ -39,7 +39,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
         return super().date_time_string(time.time() + self.server.skew_s)
 
     def is_signed(self, path: str, query: dict[str, str], body: bytes) -> bool:
-        (scope, names, given), = re.findall(r"Credential=[^/]*/(\S*), SignedHeaders=(\S*), Signature=(\w+)", self.headers["Authorization"])
+        ((scope, names, given),) = re.findall(r"Credential=[^/]*/(\S*), SignedHeaders=(\S*), Signature=(\w+)", self.headers["Authorization"])
         parameters = urllib.parse.urlencode(sorted(query.items()), quote_via=urllib.parse.quote)
         headers = "".join(f"{name}:{self.headers[name]}\n" for name in sorted(names.split(";")))
         request = "\n".join([self.command, urllib.parse.quote(path), parameters, headers, names, hashlib.sha256(body).hexdigest()])
@@ -54,17 +54,19 @@ class Handler(http.server.BaseHTTPRequestHandler):
         if (form["Action"], form["RoleArn"], token) != ("AssumeRoleWithWebIdentity", ROLE, self.server.identity_token):
             return 400, f"<ErrorResponse><Error><Code>InvalidIdentityToken</Code><Message>{token}</Message></Error></ErrorResponse>".encode()
         expiration = datetime.datetime.now(datetime.UTC) + datetime.timedelta(hours=1)
-        return 200, f"""<AssumeRoleWithWebIdentityResponse xmlns="https://sts.amazonaws.com/doc/2011-06-15/">
+        return (
+            200,
+            f"""<AssumeRoleWithWebIdentityResponse xmlns="https://sts.amazonaws.com/doc/2011-06-15/">
             <AssumeRoleWithWebIdentityResult><Credentials>
               <AccessKeyId>temporary</AccessKeyId><SecretAccessKey>{SECRET}</SecretAccessKey>
               <SessionToken>session/{token}</SessionToken><Expiration>{expiration:%Y-%m-%dT%H:%M:%SZ}</Expiration>
-            </Credentials></AssumeRoleWithWebIdentityResult></AssumeRoleWithWebIdentityResponse>""".encode()
+            </Credentials></AssumeRoleWithWebIdentityResult></AssumeRoleWithWebIdentityResponse>""".encode(),
+        )
 
     def list_objects(self, query: dict[str, str]) -> Response:
         after, size = base64.b64decode(query.get("continuation-token", "").removeprefix(PAGING_PREFIX)).decode(), self.server.page
         names = sorted(name for name in list(self.server.objects) if name.startswith(query["prefix"]) and name > after)
-        page = "".join(f"<Contents><Key>{escape(name)}</Key><Size>{len(self.server.objects.get(name, ()))}</Size></Contents>"
-                       for name in names[:size])
+        page = "".join(f"<Contents><Key>{escape(name)}</Key><Size>{len(self.server.objects.get(name, ()))}</Size></Contents>" for name in names[:size])
         if len(names) > size:
             token = PAGING_PREFIX + base64.b64encode(names[size - 1].encode()).decode()
             page += f"<IsTruncated>true</IsTruncated><NextContinuationToken>{token}</NextContinuationToken>"

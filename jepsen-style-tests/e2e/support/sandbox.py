@@ -41,8 +41,9 @@ def run_in_sandbox(test: Callable[[pathlib.Path], int], prepare: Callable[[pathl
         return SKIPPED
     with tempfile.TemporaryDirectory(prefix="conclave-sandbox-") as name:
         prepare(pathlib.Path(name))
-        return subprocess.run(["setpriv", "--pdeathsig=KILL", *UNSHARE, sys.executable, *sys.orig_argv[1:]],
-                              env=os.environ | {FOLDER_VARIABLE: name}, check=False).returncode
+        return subprocess.run(
+            ["setpriv", "--pdeathsig=KILL", *UNSHARE, sys.executable, *sys.orig_argv[1:]], env=os.environ | {FOLDER_VARIABLE: name}, check=False
+        ).returncode
 
 
 def _create_network(folder: pathlib.Path) -> None:
@@ -52,5 +53,9 @@ def _create_network(folder: pathlib.Path) -> None:
     os.makedirs("/run/netns", exist_ok=True)
     run("mount", "-t", "tmpfs", "tmpfs", "/run/netns")
     # Without an address of its own, a bridge changes its MAC address when machines come and go.
-    run("ip", "-batch", "-", input=f"link set lo up\nlink add {BRIDGE} address 02:00:00:00:00:01 type bridge\n"
-                                   f"address add {GATEWAY}/16 dev {BRIDGE}\nlink set {BRIDGE} up\n")
+    run(
+        "ip",
+        "-batch",
+        "-",
+        input=f"link set lo up\nlink add {BRIDGE} address 02:00:00:00:00:01 type bridge\naddress add {GATEWAY}/16 dev {BRIDGE}\nlink set {BRIDGE} up\n",
+    )

@@ -26,8 +26,15 @@ class Shell:
     def __init__(self, folder: pathlib.Path, environment: Mapping[str, str]):
         self._output = tempfile.TemporaryFile("a+b")
         self._begin = 0
-        self._bash = subprocess.Popen(["bash", "-e"], cwd=folder, stdin=subprocess.PIPE, stdout=self._output, stderr=self._output,
-                                      env={**environment, "PATH": BIN + os.pathsep + os.environ["PATH"]}, start_new_session=True)
+        self._bash = subprocess.Popen(
+            ["bash", "-e"],
+            cwd=folder,
+            stdin=subprocess.PIPE,
+            stdout=self._output,
+            stderr=self._output,
+            env={**environment, "PATH": BIN + os.pathsep + os.environ["PATH"]},
+            start_new_session=True,
+        )
 
     def __enter__(self) -> "Shell":
         return self

@@ -25,14 +25,20 @@ class Tool:
 
     def run(self, *words: str, status: int = 0, **variables: str) -> str:
         """What the command prints, the standard error too."""
-        done = subprocess.run([self.program, *words], text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                              env=self.environment | variables, check=False, timeout=HANG_LIMIT_S)
+        done = subprocess.run(
+            [self.program, *words],
+            text=True,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            env=self.environment | variables,
+            check=False,
+            timeout=HANG_LIMIT_S,
+        )
         assert done.returncode == status, f"{words}: status {done.returncode}, wanted {status}\n{done.stdout}"
         return done.stdout
 
     def start(self, *words: str) -> subprocess.Popen:
-        return subprocess.Popen([self.program, *words], text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                                env=self.environment)
+        return subprocess.Popen([self.program, *words], text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, env=self.environment)
 
     def file(self, name: str, content: Any) -> str:
         path = self.folder / name
@@ -56,8 +62,9 @@ def read_until(process: subprocess.Popen, pattern: str) -> str:
 def many_readers(tool: Tool, program: str, count: int, changes: int, pause_s: float) -> None:
     """One change reaches all readers."""
     tool.run("config", "publish", tool.file("many.json", {"number": 0}))
-    with subprocess.Popen(["prlimit", f"--nofile={count + 1024}:", program, tool.endpoints, "many", str(count)], text=True,
-                          stdin=subprocess.PIPE, stdout=subprocess.PIPE) as readers:
+    with subprocess.Popen(
+        ["prlimit", f"--nofile={count + 1024}:", program, tool.endpoints, "many", str(count)], text=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE
+    ) as readers:
         assert readers.stdin is not None and readers.stdout is not None
         read_until(readers, "^open ")
         took, plain = [], []

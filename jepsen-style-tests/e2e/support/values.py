@@ -52,13 +52,13 @@ def expect_stored_once(member: Member, large_bytes: int) -> None:
     """Raises AssertionError unless the member's value files hold one copy of that many bytes, and its tables hold none."""
     in_files, in_tables = total_bytes(value_files(member)), total_bytes(store_files(member, "*.ldb"))
     assert large_bytes <= in_files <= 1.02 * large_bytes and in_tables < large_bytes / 2, (
-        f"{member.name} stores {large_bytes} bytes of large values in {in_files} bytes of value files and {in_tables} bytes of tables")
+        f"{member.name} stores {large_bytes} bytes of large values in {in_files} bytes of value files and {in_tables} bytes of tables"
+    )
 
 
 def await_collected(member: Member, live_bytes: int) -> None:
     """Blocks until the member's value files take at most twice their live bytes. Raises TimeoutError."""
-    wait_until(lambda: total_bytes(value_files(member)) <= 2 * live_bytes, HANG_LIMIT_S,
-               f"the value files of {member.name} shrink to {2 * live_bytes} bytes")
+    wait_until(lambda: total_bytes(value_files(member)) <= 2 * live_bytes, HANG_LIMIT_S, f"the value files of {member.name} shrink to {2 * live_bytes} bytes")
 
 
 class Values:
@@ -86,7 +86,7 @@ class Values:
         with rpc.Connection(member.client_address) as connection:
             keys = [key for i, key in enumerate(sorted(self._expected)) if i % 4 != 0]
             for at in range(0, len(keys), 100):
-                connection.call_until_served("KV.Txn", success=[{"request_delete_range": {"key": key}} for key in keys[at:at + 100]])
+                connection.call_until_served("KV.Txn", success=[{"request_delete_range": {"key": key}} for key in keys[at : at + 100]])
         for key in keys:
             del self._expected[key]
 

@@ -31,7 +31,7 @@ def longest_lease_s(addresses: Sequence[str], max_s: float) -> float | None:
     ttls = []
     with contextlib.suppress(NoAnswer):
         leases = ask_any(addresses, "lease/leases", 0).get("leases", [])
-        for lease in leases[::len(leases) // LEASES_READ_MAX + 1]:
+        for lease in leases[:: len(leases) // LEASES_READ_MAX + 1]:
             ttls.append(int(ask_any(addresses, "lease/timetolive", 0, ID=lease["ID"]).get("grantedTTL", 0)))
     return max((ttl for ttl in ttls if 0 < ttl <= max_s), default=None)
 
@@ -97,8 +97,9 @@ class Leadership:
             except NoAnswer:
                 return False
             pairs = [pair for pair in found.get("kvs", ()) if "lease" in pair or len(found["kvs"]) == 1]
-            name = (named_in(" ".join(decoded(pair.get("value", "")) for pair in pairs), names)
-                    or next((last for pair in pairs if (last := decoded(pair["key"]).rpartition("/")[2]) in names and "-" in last), None))
+            name = named_in(" ".join(decoded(pair.get("value", "")) for pair in pairs), names) or next(
+                (last for pair in pairs if (last := decoded(pair["key"]).rpartition("/")[2]) in names and "-" in last), None
+            )
         if name is not None:
             self.owners.setdefault(token, name)
         return True
@@ -110,7 +111,7 @@ class Leadership:
         probe_s = min(max(PROBE_MIN_S, 4 * gaps_s[len(gaps_s) // 2] if gaps_s else 0), lease_s / 2)  # a probe must not cost the lease
         suspects = list(candidates)
         while suspects:
-            halves = filter(None, (suspects[:len(suspects) // 2], suspects[len(suspects) // 2:]))
+            halves = filter(None, (suspects[: len(suspects) // 2], suspects[len(suspects) // 2 :]))
             suspects = next((half for half in halves if self._writes_without([one for one in candidates if one not in half], token, probe_s)), [])
             if len(suspects) == 1:
                 return suspects[0]
@@ -135,8 +136,9 @@ class Leadership:
 class Aim:
     """What the nemesis needs to know about a service. Faults aim at its `leaderships` in turn."""
 
-    def __init__(self, leaderships: Sequence[Leadership | ProbedLeadership], addresses: Sequence[str], copies: Sequence[Program],
-                 lease_max_s: float = LEASE_MAX_S):
+    def __init__(
+        self, leaderships: Sequence[Leadership | ProbedLeadership], addresses: Sequence[str], copies: Sequence[Program], lease_max_s: float = LEASE_MAX_S
+    ):
         self._lease_max_s = lease_max_s
         self._turns = itertools.cycle(leaderships)
         self._leadership = leaderships[0] if leaderships else None
@@ -173,8 +175,7 @@ class Aim:
         if not lease_s:
             return None
         # A hand-over counts only if the old leader is known.
-        if leadership is not None and (not any(copy.name in hit for copy in self._copies)
-                                       or leadership.find(self._running(down), lease_s) not in (None, *hit)):
+        if leadership is not None and (not any(copy.name in hit for copy in self._copies) or leadership.find(self._running(down), lease_s) not in (None, *hit)):
             leadership = None
         margin_s = 0.5 if leadership is None else max(TAKE_OVER_S, leadership.wanted.within)
         deadline = time.monotonic() + lease_s * (OUTAGE_LEASES if is_outage else 1) + margin_s
@@ -184,6 +185,7 @@ class Aim:
                 leadership.find(self._running(hit | down), lease_s)  # for the report
                 return True
             return time.monotonic() >= deadline
+
         return is_outlived
 
     def lease_s(self) -> float:

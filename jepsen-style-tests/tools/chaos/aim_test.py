@@ -23,9 +23,12 @@ class World:
     def __init__(self, test, copies, leader, value="by 7"):
         self.now_s, self.writes, self.paused = 0.0, [], set()
         self.leader, self.value, self.pairs, self.ttls = leader, value, [], [3, 10, 100_000]
-        self.copies = [types.SimpleNamespace(name=name, pause=lambda name=name: self.paused.add(name), is_running=lambda: True,
-                                             resume=lambda name=name: self.paused.discard(name))
-                       for name in (f"w-{number}" for number in range(1, copies + 1))]
+        self.copies = [
+            types.SimpleNamespace(
+                name=name, pause=lambda name=name: self.paused.add(name), is_running=lambda: True, resume=lambda name=name: self.paused.discard(name)
+            )
+            for name in (f"w-{number}" for number in range(1, copies + 1))
+        ]
         test.enterContext(mock.patch.multiple(aim, ask_any=self.ask, time=types.SimpleNamespace(monotonic=lambda: self.now_s, sleep=self.sleep)))
         self.leadership = aim.Leadership(OneLeader("k", r"by (\d+)"), self, [], self.copies)
         self.aim = aim.Aim([self.leadership], [], self.copies)
@@ -130,9 +133,17 @@ class RoundsTest(unittest.TestCase):
     def test_every_seed_outlasts_the_leases_of_the_leader_the_standbys_and_all(self):
         leader = ("leading-copy",)
         for seed in range(20):
-            self.assertEqual([(fault.kind, fault.members) for fault in self.drawn("unfenced-write", seed)[:6] if fault.past_lease and fault.settle],
-                             [("pause-program", leader), ("cut-program", ("standby-copies",)), ("cut-program", leader), ("kill", tuple(MEMBERS)),
-                              ("kill-program", leader), ("partition", ("used-member",))])
+            self.assertEqual(
+                [(fault.kind, fault.members) for fault in self.drawn("unfenced-write", seed)[:6] if fault.past_lease and fault.settle],
+                [
+                    ("pause-program", leader),
+                    ("cut-program", ("standby-copies",)),
+                    ("cut-program", leader),
+                    ("kill", tuple(MEMBERS)),
+                    ("kill-program", leader),
+                    ("partition", ("used-member",)),
+                ],
+            )
 
     def test_the_history_is_compacted_while_a_cache_is_disconnected(self):
         _, away, compact, *_ = self.drawn("no-compaction-recovery", 1)

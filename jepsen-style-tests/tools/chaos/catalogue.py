@@ -15,8 +15,14 @@ YAML = (".yaml", ".yml")
 TESTS_ROOT = os.path.dirname(os.path.dirname(_CHAOS))  # in a checkout, the folder of the package e2e
 _FAULTS = os.path.join(TESTS_ROOT, "e2e", "faults")
 _OWN = {
-    "catchup": "catchup.py", "compaction": "crash/compaction.py", "crash": "crash/scenario.py", "damage": "damage.py",
-    "disk": "disk/scenario.py", "election": "election/scenario.py", "lifetime": "lifetime/scenario.py", "membership": "membership/scenario.py",
+    "catchup": "catchup.py",
+    "compaction": "crash/compaction.py",
+    "crash": "crash/scenario.py",
+    "damage": "damage.py",
+    "disk": "disk/scenario.py",
+    "election": "election/scenario.py",
+    "lifetime": "lifetime/scenario.py",
+    "membership": "membership/scenario.py",
 }
 
 

@@ -87,7 +87,8 @@ def replace(member: Member, others: Sequence[Member]) -> None:
     member.cluster_flags = [
         "--initial-cluster=" + ",".join(f"{one.name}={one.peer_url}" for one in (*others, member)),
         "--initial-cluster-state=existing",
-        *(flag for flag in member.cluster_flags if not flag.startswith(("--initial-cluster=", "--initial-cluster-state=")))]
+        *(flag for flag in member.cluster_flags if not flag.startswith(("--initial-cluster=", "--initial-cluster-state="))),
+    ]
     member.start()
     _wait_until_it_takes_part(member)
 

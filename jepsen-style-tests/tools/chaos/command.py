@@ -47,43 +47,61 @@ class Parser(argparse.ArgumentParser):
 
 def parser() -> argparse.ArgumentParser:
     """Defaults are None: a scenario may have others."""
-    top = Parser(prog="conclave-chaos", description="Injects faults into a cluster under load, and checks its guarantees.", epilog=EPILOG,
-                 formatter_class=argparse.RawDescriptionHelpFormatter)
+    top = Parser(
+        prog="conclave-chaos",
+        description="Injects faults into a cluster under load, and checks its guarantees.",
+        epilog=EPILOG,
+        formatter_class=argparse.RawDescriptionHelpFormatter,
+    )
     commands = top.add_subparsers(dest="do", required=True, metavar="COMMAND")
-    run = commands.add_parser("run", help="run workloads under faults and check the results", epilog=EPILOG,
-                              formatter_class=argparse.RawDescriptionHelpFormatter)
+    run = commands.add_parser(
+        "run", help="run workloads under faults and check the results", epilog=EPILOG, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
     schedule = commands.add_parser("schedule", help="print the faults of a seed, for `run --schedule FILE`")
-    judge_command.add_options(commands.add_parser("judge", help="check a run again that `run --history DIR` saved", epilog=EPILOG,
-                                                  formatter_class=argparse.RawDescriptionHelpFormatter))
+    judge_command.add_options(
+        commands.add_parser(
+            "judge", help="check a run again that `run --history DIR` saved", epilog=EPILOG, formatter_class=argparse.RawDescriptionHelpFormatter
+        )
+    )
     commands.add_parser("list", help="print the kinds of faults, the workloads, the scenarios and their properties")
     for command in (run, schedule):
         command.add_argument("--server", help="conclave (default), etcd, or the path of either")
         command.add_argument("--upgrade-to", metavar="PATH", help="another version of the server, to upgrade members to and roll back from")
         command.add_argument("--members", type=int, help="number of members (default: 3)")
-        command.add_argument("--production", action="store_true", default=None,
-                             help="use the cluster of `conclave-cluster --production`, which adds a replica; implies --tls and --auth")
+        command.add_argument(
+            "--production",
+            action="store_true",
+            default=None,
+            help="use the cluster of `conclave-cluster --production`, which adds a replica; implies --tls and --auth",
+        )
         command.add_argument("--time", help="duration of the run: 90s, 2m, 1h (default: 1m, longer with your programs)")
         command.add_argument("--faults", help="kinds of faults, separated by commas (`default`: all that apply but kill-program-parent; `none`: no faults)")
         command.add_argument("--fa", dest="faults", help=argparse.SUPPRESS)  # an abbreviation that --fail-fast would make ambiguous
         command.add_argument("--seed", type=int, help="seed for the fault schedule and the workloads (default: random)")
-        command.add_argument("--scenario", metavar="NAME|FILE", help="one of `conclave-chaos list`, or yours; those in Python have "
-                             "options of their own: --scenario NAME --help")
+        command.add_argument(
+            "--scenario", metavar="NAME|FILE", help="one of `conclave-chaos list`, or yours; those in Python have options of their own: --scenario NAME --help"
+        )
         command.add_argument("--recovery-max", metavar="TIME", help="time limit for recovery after a fault (default: 2s)")
     run.add_argument("--endpoints", help="a cluster that runs on this machine, instead of --server; it gets load, no faults")
-    run.add_argument("--flag", dest="flags", action="append", metavar="FLAG",
-                     help="pass a flag to every server, as in --flag=--snapshot-count=1000; may be repeated")
+    run.add_argument(
+        "--flag", dest="flags", action="append", metavar="FLAG", help="pass a flag to every server, as in --flag=--snapshot-count=1000; may be repeated"
+    )
     run.add_argument("--env", action="append", metavar="NAME=VALUE", help="set a variable for your programs; may be repeated")
-    run.add_argument("--zookeeper", action="store_true", default=None,
-                     help="serve your programs' ZooKeeper clients at $CONCLAVE_ZOOKEEPER (default: if the scenario uses {zookeeper} or keys below zk/)")
-    run.add_argument("--fail-fast", action="store_true", default=None,
-                     help="stop soon after the first violation by your programs, and skip the remaining --runs")
+    run.add_argument(
+        "--zookeeper",
+        action="store_true",
+        default=None,
+        help="serve your programs' ZooKeeper clients at $CONCLAVE_ZOOKEEPER (default: if the scenario uses {zookeeper} or keys below zk/)",
+    )
+    run.add_argument(
+        "--fail-fast", action="store_true", default=None, help="stop soon after the first violation by your programs, and skip the remaining --runs"
+    )
     run.add_argument("--workload", help="workloads, separated by commas (default: all but zookeeper, or none with your programs)")
     run.add_argument("--rate", type=int, help="operations per second of all clients together (default: 1000)")
     run.add_argument("--schedule", metavar="FILE", help="read the fault schedule from this file or text, instead of generating it")
     security.add_options(run)
     output.add_options(run)
-    run.add_argument("--reduce-time", metavar="TIME",
-                     help="time to search for a shorter failing schedule (default: 5m, or 0 with --fail-fast; 0: no search)")
+    run.add_argument("--reduce-time", metavar="TIME", help="time to search for a shorter failing schedule (default: 5m, or 0 with --fail-fast; 0: no search)")
     run.add_argument("--keep", action="store_true", help="keep the members' directory")
     return top
 
@@ -148,8 +166,7 @@ def run(arguments: argparse.Namespace) -> int:
     if arguments.reduce_time is None:
         arguments.reduce_time = "0" if settings.fail_fast else "5m"
     seconds_of(arguments.reduce_time)  # better refused now than after an hour
-    return output.run_all(arguments, settings.seed, lambda seed, infix: run_once(settings.with_seed(seed), arguments, infix),
-                          settings.fail_fast)
+    return output.run_all(arguments, settings.seed, lambda seed, infix: run_once(settings.with_seed(seed), arguments, infix), settings.fail_fast)
 
 
 def print_schedule(arguments: argparse.Namespace) -> int:

@@ -55,9 +55,15 @@ def _timed(at_s: float | None, text: str) -> str:
 def _leaders_before(service: dict[str, Any], at_s: float) -> list[str]:
     """Returns a line for each of the last terms that began until then."""
     terms = sorted((term for term in service["terms"] if term["from_s"] <= at_s), key=lambda term: float(term["from_s"]))
-    return [_timed(term["from_s"], f"{term['copy'] or 'an unknown copy'} "
-                   + ("led" if term["token"] is None else f"wrote {term['key']} with token {term['token']}")
-                   + ("" if term["to_s"] is None else f" until {term['to_s']:.3f} s")) for term in terms[-TERMS_MAX:]]
+    return [
+        _timed(
+            term["from_s"],
+            f"{term['copy'] or 'an unknown copy'} "
+            + ("led" if term["token"] is None else f"wrote {term['key']} with token {term['token']}")
+            + ("" if term["to_s"] is None else f" until {term['to_s']:.3f} s"),
+        )
+        for term in terms[-TERMS_MAX:]
+    ]
 
 
 def _output_around(service: dict[str, Any], at_s: float, copies: list[str]) -> list[str]:
@@ -65,8 +71,10 @@ def _output_around(service: dict[str, Any], at_s: float, copies: list[str]) -> l
     lines = [line for line in service["output"] if line["copy"] in copies] or service["output"]
     lines = sorted(lines, key=lambda line: float(line["at_s"]))
     middle = bisect.bisect_right(lines, at_s, key=lambda line: float(line["at_s"]))
-    shown = [_timed(line["at_s"], f"{line['copy']}{' (stderr)' if line['stream'] == 'stderr' else ''}: {line['text']}")
-             for line in lines[max(0, middle - LINES_BEFORE):middle + LINES_AFTER]]
+    shown = [
+        _timed(line["at_s"], f"{line['copy']}{' (stderr)' if line['stream'] == 'stderr' else ''}: {line['text']}")
+        for line in lines[max(0, middle - LINES_BEFORE) : middle + LINES_AFTER]
+    ]
     if shown:
         shown.insert(min(middle, LINES_BEFORE), _timed(at_s, "--- violation ---"))
     return shown
@@ -74,8 +82,10 @@ def _output_around(service: dict[str, Any], at_s: float, copies: list[str]) -> l
 
 def _evidence(check: dict[str, Any], service: dict[str, Any] | None) -> list[str]:
     """Returns the lines below a failed check."""
-    lines = [f"{INDENT}{operation['called_s']:9.3f} s  {plain(operation['process'])}: {plain(operation['text'])}"
-             f"  {plain(operation['outcome'])}" for operation in check.get("operations", ())]
+    lines = [
+        f"{INDENT}{operation['called_s']:9.3f} s  {plain(operation['process'])}: {plain(operation['text'])}  {plain(operation['outcome'])}"
+        for operation in check.get("operations", ())
+    ]
     lines += [_timed(event.get("at_s"), event["text"]) for event in (check.get("events") or [])[:ROWS_MAX]]
     at_s = check.get("at_s")
     if service and at_s is not None:
@@ -96,8 +106,13 @@ def summary(result: dict[str, Any]) -> list[str]:
         if why and one["verdict"] in ("UNKNOWN", "INVALID"):
             undecided += [f"{one['verdict']:7}  {plain(name)}: {why}", *more]
             why, more = "", []
-        row = (f"{one['verdict']:7}", f"{plain(name):{width}}", f"{one['checked']:,} {plain(one['unit'])}", why,
-               "(carried over from the run)" if one.get("carried_over") else "")
+        row = (
+            f"{one['verdict']:7}",
+            f"{plain(name):{width}}",
+            f"{one['checked']:,} {plain(one['unit'])}",
+            why,
+            "(carried over from the run)" if one.get("carried_over") else "",
+        )
         lines += ["  ".join(filter(None, row)), *more]
         if one["verdict"] == "FAIL":
             lines += _evidence(one, result.get("service"))

@@ -79,9 +79,12 @@ class Evidence:
     def with_output_of(self, copies: Sequence[str]) -> "Evidence":
         """Returns the record without the faults and calms for which the output of these copies was dropped."""
         from_s = max((self.lines[copy][0][0] for copy in copies if copy in self.truncated), default=0.0)
-        return dataclasses.replace(self, faults=[fault for fault in self.faults if fault["from_s"] >= from_s],
-                                   lead_in=(max(self.lead_in[0], from_s), max(self.lead_in[1], from_s)),
-                                   calms=[(max(healed_s, from_s), until_s) for healed_s, until_s in self.calms if until_s > from_s])
+        return dataclasses.replace(
+            self,
+            faults=[fault for fault in self.faults if fault["from_s"] >= from_s],
+            lead_in=(max(self.lead_in[0], from_s), max(self.lead_in[1], from_s)),
+            calms=[(max(healed_s, from_s), until_s) for healed_s, until_s in self.calms if until_s > from_s],
+        )
 
     def writes_of(self, keys: Keys) -> list[tuple[str, Write]]:
         """Returns the keys with their writes, in the order of revisions."""
@@ -90,8 +93,11 @@ class Evidence:
 
     def faults_of(self, kinds: Sequence[str], copies: Sequence[str] | None = None) -> list[Interval]:
         """Returns when faults of these kinds were in force and reached a copy; with `copies`, one of those."""
-        return [(fault["from_s"], fault["to_s"]) for fault in self.faults if fault["kind"] in kinds and fault["to_s"] is not None
-                and any(copies is None or copy in copies for copy in reached_by(fault))]
+        return [
+            (fault["from_s"], fault["to_s"])
+            for fault in self.faults
+            if fault["kind"] in kinds and fault["to_s"] is not None and any(copies is None or copy in copies for copy in reached_by(fault))
+        ]
 
     def tested_calms(self) -> list[Interval]:
         """Returns the calms, but not those after a round of faults that all reached nothing."""
@@ -111,8 +117,7 @@ class Evidence:
         for number, group in itertools.groupby(self.faults, lambda fault: bisect.bisect(heals_s, fault["from_s"] + 0.001)):
             faults = list(group)
             hit = {name for fault in faults for name in fault["members"]}
-            if (number < len(heals_s) and 2 * len(hit) < self.voters and hit.isdisjoint(self.lines)
-                    and all(fault["kind"] != "full-disk" for fault in faults)):
+            if number < len(heals_s) and 2 * len(hit) < self.voters and hit.isdisjoint(self.lines) and all(fault["kind"] != "full-disk" for fault in faults):
                 rounds.append(((max(faults[0]["from_s"], self.lead_in[1]), max(fault["to_s"] for fault in faults)), faults))
         return rounds
 
@@ -128,31 +133,51 @@ class Evidence:
 
     def to_dict(self) -> dict[str, Any]:
         return {
-            "format": 1, "lines": self.lines, "errors": self.errors, "calms": self.calms, "faults": self.faults, "truncated": self.truncated,
+            "format": 1,
+            "lines": self.lines,
+            "errors": self.errors,
+            "calms": self.calms,
+            "faults": self.faults,
+            "truncated": self.truncated,
             "writes": {key: [dataclasses.astuple(write) for write in writes] for key, writes in self.writes.items()},
             "recorded": [dataclasses.astuple(keys) for keys in self.recorded],
             "lives": {copy: [dataclasses.astuple(life) for life in lives] for copy, lives in self.lives.items()},
-            "leaders": {key: list(copies.items()) for key, copies in self.leaders.items()}, "unanswered": self.unanswered,
-            "lead_in": self.lead_in, "startup_s": self.startup_s, "voters": self.voters, "answers": self.answers,
+            "leaders": {key: list(copies.items()) for key, copies in self.leaders.items()},
+            "unanswered": self.unanswered,
+            "lead_in": self.lead_in,
+            "startup_s": self.startup_s,
+            "voters": self.voters,
+            "answers": self.answers,
         }
 
     @staticmethod
     def from_dict(fields: Any) -> "Evidence":
         """Reads the result of `to_dict`. Raises ValueError."""
+
         def lines(name: str) -> dict[str, list[Line]]:
             return {copy: [(float(at_s), str(text)) for at_s, text in said] for copy, said in fields[name].items()}
+
         try:
             if fields["format"] != 1:
                 raise ValueError(f"unknown format {fields['format']!r}")
             up_s, broken_s = fields.get("lead_in", (0, 0))
             return Evidence(
-                {key: [Write(*write) for write in writes] for key, writes in fields["writes"].items()}, lines("lines"),
-                [(float(begin), float(end)) for begin, end in fields["calms"]], {}, list(fields["faults"]),
-                [Keys(*keys) for keys in fields["recorded"]], lines("errors"),
+                {key: [Write(*write) for write in writes] for key, writes in fields["writes"].items()},
+                lines("lines"),
+                [(float(begin), float(end)) for begin, end in fields["calms"]],
+                {},
+                list(fields["faults"]),
+                [Keys(*keys) for keys in fields["recorded"]],
+                lines("errors"),
                 {copy: [Life(*life) for life in lives] for copy, lives in fields["lives"].items()},
-                {key: dict(copies) for key, copies in fields["leaders"].items()}, list(fields["truncated"]),
-                list(fields.get("unanswered", ())), (float(up_s), float(broken_s)), float(fields.get("startup_s", 0)), int(fields.get("voters", 0)),
-                {copy: [Answer(*answer) for answer in answers] for copy, answers in fields.get("answers", {}).items()})
+                {key: dict(copies) for key, copies in fields["leaders"].items()},
+                list(fields["truncated"]),
+                list(fields.get("unanswered", ())),
+                (float(up_s), float(broken_s)),
+                float(fields.get("startup_s", 0)),
+                int(fields.get("voters", 0)),
+                {copy: [Answer(*answer) for answer in answers] for copy, answers in fields.get("answers", {}).items()},
+            )
         except (AttributeError, KeyError, TypeError, ValueError) as error:
             raise ValueError(f"the record of the service is corrupt: {error!r}") from None
 
@@ -174,8 +199,11 @@ class Outcome:
         """Returns the verdict as the result has it."""
         found = {"name": name, "verdict": self.verdict, "explanation": self.explanation, "checked": self.checked, "unit": self.unit}
         if self.at_s is not None:
-            found |= {"at_s": round(self.at_s, 3), "copies": list(self.copies),
-                      "events": [{"at_s": round(at_s, 3), "text": text} for at_s, text in self.events]}
+            found |= {
+                "at_s": round(self.at_s, 3),
+                "copies": list(self.copies),
+                "events": [{"at_s": round(at_s, 3), "text": text} for at_s, text in self.events],
+            }
         if self.misses:
             found |= {"latency": True, "misses": [{"from_s": round(from_s, 3), "to_s": round(to_s, 3)} for from_s, to_s in self.misses]}
         return found

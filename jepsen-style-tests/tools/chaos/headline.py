@@ -32,8 +32,7 @@ def counted(number: int, thing: str) -> str:
 
 def checks(result: dict[str, Any]) -> list[tuple[str, dict[str, Any]]]:
     """All that was judged, by name."""
-    return [*((f"{one['workload']} ({one['checker']})", one) for one in result["verdicts"]),
-            *((one["name"], one) for one in result["properties"])]
+    return [*((f"{one['workload']} ({one['checker']})", one) for one in result["verdicts"]), *((one["name"], one) for one in result["properties"])]
 
 
 def has_workloads(result: dict[str, Any]) -> bool:
@@ -83,8 +82,9 @@ def silent_seconds(result: dict[str, Any]) -> int | None:
 
 def slowest_recovery(result: dict[str, Any]) -> float | None:
     """Returns seconds, or infinity if service did not return after a heal. Skips heals that a fault followed too soon to tell."""
-    return max((float("inf") if one["served_s"] is None else one["served_s"] - one["healed_s"]
-                for one in result["recoveries"] if not one["interrupted"]), default=None)
+    return max(
+        (float("inf") if one["served_s"] is None else one["served_s"] - one["healed_s"] for one in result["recoveries"] if not one["interrupted"]), default=None
+    )
 
 
 def leader_spans(result: dict[str, Any]) -> list[dict[str, Any]]:
@@ -118,8 +118,11 @@ def headline(result: dict[str, Any]) -> str:
     if invalid := with_verdict["INVALID"]:
         doubts.append(f"{counted(len(invalid), 'check')} had too little data: {_listed(invalid)}")
     if not doubts and result["verdict"] != "PASS":
-        doubts.append("the run does not count as passed" if effective_faults(result)
-                      else f"no fault {'had an effect' if result['faults'] else 'was injected'}, so the run proves little")
+        doubts.append(
+            "the run does not count as passed"
+            if effective_faults(result)
+            else f"no fault {'had an effect' if result['faults'] else 'was injected'}, so the run proves little"
+        )
     if doubts:
         return f"No violation found, but {'; '.join(doubts)}"
     faults = f"under {counted_faults(result)}" if result["faults"] else "without faults"
@@ -135,15 +138,19 @@ def facts(result: dict[str, Any]) -> list[Fact]:
     if result["service"] is not None:
         found += _service_facts(result["service"])
     if result["clients"]:
-        found.append(Fact("operations", f"{operations(result, 'ok', 'fail', 'info'):,}",
-                          f"{operations(result, 'fail'):,} failed, {operations(result, 'info'):,} unknown"))
+        found.append(
+            Fact(
+                "operations", f"{operations(result, 'ok', 'fail', 'info'):,}", f"{operations(result, 'fail'):,} failed, {operations(result, 'info'):,} unknown"
+            )
+        )
     if (silent := silent_seconds(result)) is not None:
         found.append(Fact("without service", f"{silent:,} s"))
     found.append(Fact("faults", str(len(faults)), (f"of {counted(len(kinds), 'kind')}" if kinds else "") + _without_effect(result)))
     slowest = slowest_recovery(result)
     if slowest is not None:
-        found.append(Fact("slowest recovery", "never" if slowest == float("inf") else f"{slowest:.3f} s",
-                          f"after {counted(len(result['recoveries']), 'heal')}"))
+        found.append(
+            Fact("slowest recovery", "never" if slowest == float("inf") else f"{slowest:.3f} s", f"after {counted(len(result['recoveries']), 'heal')}")
+        )
     if leaders := leader_spans(result):
         changes = sum(before["member"] != after["member"] for before, after in itertools.pairwise(leaders))
         found.append(Fact("leader changes", f"{changes:,}", "of the cluster"))
@@ -156,8 +163,14 @@ def origin(result: dict[str, Any]) -> str:
     server = result["server"] or {"kind": "", "version": ""}
     kind = "a running cluster" if server["kind"] == "running" else server["kind"]
     version = f"(etcd API {server['version']})" if server["version"] and kind != "etcd" else server["version"]
-    return " · ".join(filter(None, (
-        " ".join(filter(None, (kind, version))),
-        counted(len(result["members"]), "member") if result["members"] else "",
-        f"seed {result['seed']}" if result["seed"] else "",
-        f"started {result['began'].replace('T', ' ').replace('Z', ' UTC')}" if result["began"] else "")))
+    return " · ".join(
+        filter(
+            None,
+            (
+                " ".join(filter(None, (kind, version))),
+                counted(len(result["members"]), "member") if result["members"] else "",
+                f"seed {result['seed']}" if result["seed"] else "",
+                f"started {result['began'].replace('T', ' ').replace('Z', ' UTC')}" if result["began"] else "",
+            ),
+        )
+    )

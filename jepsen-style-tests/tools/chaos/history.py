@@ -77,8 +77,7 @@ class History:
         """Completes the directory. May be called again with a newer result."""
         if self._directory:
             self._write(RESULT, json.dumps(result).encode())
-            self._write(INDEX, json.dumps({"format": FORMAT, "loads": self._loads, "services": self._services,
-                                           "conclusive": self.is_conclusive}).encode())
+            self._write(INDEX, json.dumps({"format": FORMAT, "loads": self._loads, "services": self._services, "conclusive": self.is_conclusive}).encode())
 
     def _write(self, name: str, content: bytes) -> None:
         assert self._directory

@@ -24,8 +24,14 @@ def verdict(name, said="PASS"):
 def evidence(*values):
     """The key `count` is written at 1 s, 5 s, 9 s, ..., and a fault is healed at 2 s."""
     writes = [Write(1.0 + 4 * number, number + 2, value) for number, value in enumerate(values)]
-    return Evidence({"count": writes}, {"worker": [(4.9, "counting")]}, [(2.0, 10.0)], {},
-                    [{"kind": "pause-program", "from_s": 1.5, "to_s": 2.0, "members": ["m0"]}], [Keys("count")])
+    return Evidence(
+        {"count": writes},
+        {"worker": [(4.9, "counting")]},
+        [(2.0, 10.0)],
+        {},
+        [{"kind": "pause-program", "from_s": 1.5, "to_s": 2.0, "members": ["m0"]}],
+        [Keys("count")],
+    )
 
 
 class JudgeTest(unittest.TestCase):
@@ -41,8 +47,19 @@ class JudgeTest(unittest.TestCase):
         for found, properties in services:
             saving.add_service(found, len(checks), {"programs": PROGRAMS, "properties": properties})
             checks += [*(verdict(f"old {number}") for number in range(len(properties))), verdict("after")]
-        saving.save({"format": 1, "title": "a test", "seconds": 10, "verdict": "PASS", "clients": [], "faults": [], "verdicts": [],
-                     "properties": checks, "cpu_waits": [[0, 0], [10, waited_s]]})
+        saving.save(
+            {
+                "format": 1,
+                "title": "a test",
+                "seconds": 10,
+                "verdict": "PASS",
+                "clients": [],
+                "faults": [],
+                "verdicts": [],
+                "properties": checks,
+                "cpu_waits": [[0, 0], [10, waited_s]],
+            }
+        )
 
     def judge(self, *words, properties=None):
         """Returns the exit status, and keeps the output."""
@@ -56,14 +73,21 @@ class JudgeTest(unittest.TestCase):
         return status
 
     def checks(self):
-        return [(one["name"], one["verdict"], one.get("carried_over", False))
-                for one in json.loads((self.folder / "new.json").read_text())["properties"]]
+        return [(one["name"], one["verdict"], one.get("carried_over", False)) for one in json.loads((self.folder / "new.json").read_text())["properties"]]
 
     def test_checks_each_service_again_and_marks_the_rest(self):
         self.save((evidence("1", "2"), [COUNTS]), (evidence("1", "1"), [COUNTS]))
         self.assertEqual(self.judge("--report", str(self.folder / "new.html")), 1, self.said)
-        self.assertEqual(self.checks(), [("before", "PASS", True), ("no lost update: count", "PASS", False), ("after", "PASS", True),
-                                         ("no lost update: count", "FAIL", False), ("after", "PASS", True)])
+        self.assertEqual(
+            self.checks(),
+            [
+                ("before", "PASS", True),
+                ("no lost update: count", "PASS", False),
+                ("after", "PASS", True),
+                ("no lost update: count", "FAIL", False),
+                ("after", "PASS", True),
+            ],
+        )
         self.assertRegex(self.said, r"before .*\(carried over from the run\)")
         self.assertIn("worker: counting", self.said)
         self.assertIn("1 came after 1", (self.folder / "new.html").read_text())

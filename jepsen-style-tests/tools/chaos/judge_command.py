@@ -26,8 +26,9 @@ Verdict = dict[str, Any]
 
 def add_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("directory", metavar="DIR", help="a directory that `run --history` wrote")
-    parser.add_argument("--scenario", metavar="NAME|FILE", help="check the properties of this scenario instead of the saved ones; "
-                        "the rest of the file has no effect")
+    parser.add_argument(
+        "--scenario", metavar="NAME|FILE", help="check the properties of this scenario instead of the saved ones; the rest of the file has no effect"
+    )
     output.add_file_options(parser)
 
 
@@ -81,8 +82,11 @@ def judge_directory(directory: str, edited: str | None = None) -> dict[str, Any]
         if edited is not None and len(index["services"]) != 1:
             raise Refused(f"cannot use --scenario with {directory}: it needs a run with one service, and this one has {len(index['services'])}")
         result |= _judge_properties(directory, index["services"], result, edited)
-        result["verdicts"] = [verdict for number, load in enumerate(index["loads"], 1)
-                              for verdict in judged_again(find_clients(), history.load_directory(directory, number), load["began"])]
+        result["verdicts"] = [
+            verdict
+            for number, load in enumerate(index["loads"], 1)
+            for verdict in judged_again(find_clients(), history.load_directory(directory, number), load["began"])
+        ]
         checks = [*result["verdicts"], *result["properties"]]
         verdict = worst([one["verdict"] for one in checks])
         is_conclusive = index["conclusive"]
@@ -92,8 +96,10 @@ def judge_directory(directory: str, edited: str | None = None) -> dict[str, Any]
         print("conclave-chaos: nothing could be checked again: there are no workloads and no properties of a service", file=sys.stderr)
         is_conclusive = False
     # A shorter schedule was found for the run's violation, which may be gone now.
-    return result | {"verdict": "INVALID" if verdict == "PASS" and not is_conclusive else verdict,
-                     "reduced": result.get("reduced") if verdict == "FAIL" and edited is None else None}
+    return result | {
+        "verdict": "INVALID" if verdict == "PASS" and not is_conclusive else verdict,
+        "reduced": result.get("reduced") if verdict == "FAIL" and edited is None else None,
+    }
 
 
 def _runs_in(directory: str) -> dict[str, str]:
@@ -120,4 +126,5 @@ def run(arguments: argparse.Namespace) -> int:
         output.write(result, arguments, infix)
         print("\n".join(summary(result)), flush=True)
         return result
+
     return output.run_each(arguments, list(runs), once)

@@ -94,23 +94,24 @@ class ScenarioTest(unittest.TestCase):
     def test_what_is_wrong_is_named(self):
         programs = "programs: {worker: {command: worker}}\n"
         for text, named in (
-                ("properties: []", "`programs` is missing"),
-                (programs + "properties: [{magic: {}}]", "magic"),
-                (programs + "properties: [{one-leader: {}}]", "`key` is missing"),
-                (programs + "properties: [{one-leader: {key: k, color: red}}]", "unknown `color`"),
-                (programs + "properties: [{agrees: {program: other, line: x}}]", "'other'"),
-                (programs + "properties: [{recovers: {key: k, within: soon}}]", "'soon'"),
-                (programs + "properties: [{one-leader: {key: k, token: 'by .*'}}]", "no capture group"),
-                (programs + "properties: [{no-lost-update: {key: k, number: '('}}]", "not a valid regular expression"),
-                (programs + "properties: []\ncolor: red", "unknown `color`"),
-                ("programs: {worker: {command: worker, copies: 0}}\nproperties: []", "copies are 0"),
-                ("programs: {worker: {command: 7}}\nproperties: []", "the command is 7"),
-                ("programs: {worker: {command: worker, env: {DEBUG: yes}}}\nproperties: []", "DEBUG in quotes"),
-                (programs + "properties: [{one-leader: {key: 7}}]", "`key` is 7"),
-                (programs + "properties: [{cache: {program: worker, prefix: p, line: cache}}]", "no capture group"),
-                (programs + "properties: []\nproperties: []", "line 3: duplicate key `properties`"),
-                (programs + "propertys: []", "unknown `propertys`"),
-                ("programs: [", "while parsing"),
-                ("- x", "expected programs")):
+            ("properties: []", "`programs` is missing"),
+            (programs + "properties: [{magic: {}}]", "magic"),
+            (programs + "properties: [{one-leader: {}}]", "`key` is missing"),
+            (programs + "properties: [{one-leader: {key: k, color: red}}]", "unknown `color`"),
+            (programs + "properties: [{agrees: {program: other, line: x}}]", "'other'"),
+            (programs + "properties: [{recovers: {key: k, within: soon}}]", "'soon'"),
+            (programs + "properties: [{one-leader: {key: k, token: 'by .*'}}]", "no capture group"),
+            (programs + "properties: [{no-lost-update: {key: k, number: '('}}]", "not a valid regular expression"),
+            (programs + "properties: []\ncolor: red", "unknown `color`"),
+            ("programs: {worker: {command: worker, copies: 0}}\nproperties: []", "copies are 0"),
+            ("programs: {worker: {command: 7}}\nproperties: []", "the command is 7"),
+            ("programs: {worker: {command: worker, env: {DEBUG: yes}}}\nproperties: []", "DEBUG in quotes"),
+            (programs + "properties: [{one-leader: {key: 7}}]", "`key` is 7"),
+            (programs + "properties: [{cache: {program: worker, prefix: p, line: cache}}]", "no capture group"),
+            (programs + "properties: []\nproperties: []", "line 3: duplicate key `properties`"),
+            (programs + "propertys: []", "unknown `propertys`"),
+            ("programs: [", "while parsing"),
+            ("- x", "expected programs"),
+        ):
             with self.subTest(text), self.assertRaisesRegex(ScenarioError, named):
                 self.load(text)

@@ -25,7 +25,7 @@ NAMES_MAX = 5  # in the text about a fault
 
 def listed(names: Sequence[str]) -> str:
     """Returns the names for the text about a fault."""
-    return " and ".join(names) if len(names) <= NAMES_MAX else f"{', '.join(names[:NAMES_MAX - 1])} and {len(names) - NAMES_MAX + 1} more"
+    return " and ".join(names) if len(names) <= NAMES_MAX else f"{', '.join(names[: NAMES_MAX - 1])} and {len(names) - NAMES_MAX + 1} more"
 
 
 @dataclasses.dataclass(frozen=True)
@@ -75,8 +75,12 @@ class Kind:
 
     def targets(self, programs: Sequence[ProgramSpec]) -> list[str]:
         """Returns the copies that a generated fault of this kind can hit."""
-        return [name for program in programs if program.faults and program.mentions(self.needs_place) and (program.preload or not self.needs_preload)
-                for name in program.names()]
+        return [
+            name
+            for program in programs
+            if program.faults and program.mentions(self.needs_place) and (program.preload or not self.needs_preload)
+            for name in program.names()
+        ]
 
     def draw(self, dice: Dice, members: Sequence[str], programs: Sequence[str]) -> tuple[str, ...]:
         """Whom it hits: half of the time by their part in the cluster, else by name."""
@@ -95,26 +99,32 @@ def _switch(hit: Hit, name: str, *arguments: Any, **options: Any) -> None:
 
 def _each(switch: str) -> Action:
     """The kit's switch for every target."""
+
     def act(hit: Hit) -> None:
         for target in hit.targets:
             _switch(hit, switch, target)
+
     return act
 
 
 def _each_by(switch: str) -> Action:
     """Likewise, with the amount."""
+
     def act(hit: Hit) -> None:
         for target in hit.targets:
             _switch(hit, switch, target, int(hit.amount))
+
     return act
 
 
 def _links_by(switch: str) -> Action:
     """The kit's switch for every link between the targets and the others, with the amount."""
+
     def act(hit: Hit) -> None:
         for target in hit.targets:
             for other in hit.others:
                 _switch(hit, switch, target, other, int(hit.amount))
+
     return act
 
 
@@ -122,34 +132,48 @@ def _programs(method: str, **options: Any) -> Action:
     def act(hit: Hit) -> None:
         for target in hit.targets:
             getattr(target, method)(**options)
+
     return act
 
 
 def _program_links(switch: str, begins: bool) -> Action:
     """Returns the action that begins or ends a fault between the targets, which are programs, and all members."""
+
     def act(hit: Hit) -> None:
         for target in hit.targets:
             _switch(hit, switch, target, begins)
+
     return act
 
 
 def _program_link_kind(name: str, does: str, tells: str, needs_place: str = "") -> Kind:
     switch = name.replace("-", "_")
-    return Kind(name, does, lambda hit: tells.format(hit.names), _program_links(switch, True), _program_links(switch, False),
-                needs=switch, hits="program", needs_place=needs_place)
+    return Kind(
+        name,
+        does,
+        lambda hit: tells.format(hit.names),
+        _program_links(switch, True),
+        _program_links(switch, False),
+        needs=switch,
+        hits="program",
+        needs_place=needs_place,
+    )
 
 
 def _preloads(change: Callable[[Preload, float], None]) -> tuple[Action, Action]:
     """Returns the actions that set the amount in the targets' preloaded library, and that set it back to 0."""
+
     def act(hit: Hit, amount: float) -> None:
         for target in hit.targets:
             change(target.preload, amount)
+
     return lambda hit: act(hit, hit.amount), lambda hit: act(hit, 0)
 
 
 def _program_disk_kind(name: str, does: str, tells: str, begin: Action, end: Action, **more: Any) -> Kind:
-    return Kind(name, does, lambda hit: tells.format(hit.names, hit.amount), begin, end, hits="program", needs_preload=True,
-                needs_place=r"\{data-dir\}", **more)
+    return Kind(
+        name, does, lambda hit: tells.format(hit.names, hit.amount), begin, end, hits="program", needs_preload=True, needs_place=r"\{data-dir\}", **more
+    )
 
 
 def _wait_after_outage(hit: Hit) -> None:
@@ -197,6 +221,7 @@ def _set_clock(hit: Hit) -> None:
         _switch(hit, "set_clock", target, hit.amount)
 
 
+# fmt: off
 KINDS = {kind.name: kind for kind in (
     Kind("kill", "kill -9; the member restarts when the fault ends", lambda hit: f"{hit.names} killed",
          _each("kill"), _each("start"), needs="kill", settle=_wait_after_outage),
@@ -260,3 +285,4 @@ KINDS = {kind.name: kind for kind in (
          lambda hit: f"clock of {hit.names} {hit.amount:+g} s off", *_preloads(lambda preload, offset_s: preload.set_clock(offset_s, 1)),
          hits="program", amounts=(-60, -1, 1, 60), needs_preload=True),
 )}
+# fmt: on

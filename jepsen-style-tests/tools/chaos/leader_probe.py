@@ -47,8 +47,12 @@ class LeaderProbe:
         terms = []
         for copy in evidence.copies_of(self.program):
             halts = [(fault["from_s"], fault["to_s"] or math.inf) for fault in evidence.faults if fault["kind"] in HALTING and copy in fault["members"]]
-            claims = [answer if answer.leads and not any(from_s <= answer.asked_s <= to_s or answer.asked_s <= from_s <= answer.answered_s
-                                                         for from_s, to_s in halts) else None for answer in evidence.answers.get(copy, ())]
+            claims = [
+                answer
+                if answer.leads and not any(from_s <= answer.asked_s <= to_s or answer.asked_s <= from_s <= answer.answered_s for from_s, to_s in halts)
+                else None
+                for answer in evidence.answers.get(copy, ())
+            ]
             for _, group in itertools.groupby(claims, bool):
                 if answers := list(filter(None, group)):
                     terms.append(Term(answers[0].answered_s, answers[-1].asked_s, copy))
@@ -62,17 +66,22 @@ class LeaderProbe:
         if violation := self._two_leaders(terms, checked) or first_violation(_vacancies(terms), evidence, self, checked, "answers"):
             return violation
         changes = [(old, new) for old, new in itertools.pairwise(terms) if old.copy != new.copy]
-        deposed = sum(any(old.from_s <= from_s <= new.from_s <= to_s for from_s, to_s in evidence.faults_of([*DEPOSING, PARENT], [old.copy]))
-                      for old, new in changes)
+        deposed = sum(
+            any(old.from_s <= from_s <= new.from_s <= to_s for from_s, to_s in evidence.faults_of([*DEPOSING, PARENT], [old.copy])) for old, new in changes
+        )
         if not deposed:
             return Outcome("UNKNOWN", "no leader was replaced while it was paused or cut off" + evidence.missed_hint(DEPOSING), checked, "answers")
-        return (untested_minority(evidence, self, checked, "answers")
-                or Outcome("PASS", f"{deposed} leaders were replaced while they were paused or cut off", checked, "answers"))
+        return untested_minority(evidence, self, checked, "answers") or Outcome(
+            "PASS", f"{deposed} leaders were replaced while they were paused or cut off", checked, "answers"
+        )
 
     def _two_leaders(self, terms: Sequence[Term], checked: int) -> Outcome | None:
         longest: Iterator[Term] = itertools.accumulate(terms, lambda old, new: new if new.to_s > old.to_s else old)
-        overlaps = [(old, new, max(new.from_s, min(old.to_s, new.to_s))) for old, new in zip(longest, terms[1:], strict=False)
-                    if new.from_s < old.to_s and old.from_s < new.to_s]
+        overlaps = [
+            (old, new, max(new.from_s, min(old.to_s, new.to_s)))
+            for old, new in zip(longest, terms[1:], strict=False)
+            if new.from_s < old.to_s and old.from_s < new.to_s
+        ]
         both = [(old, new, to_s) for old, new, to_s in overlaps if to_s - new.from_s >= self.overlap]
         if not both:
             return None
@@ -81,8 +90,16 @@ class LeaderProbe:
         misses = [(term.from_s, until_s) for _, term, until_s in both]
         if not self.overlap or any(until_s - from_s >= max(AMPLE_S, 2 * self.overlap) for from_s, until_s in misses):
             misses = []  # no overload excuses this
-        return Outcome("FAIL", f"{old.copy} and {new.copy} both led for {to_s - new.from_s:.1f} s", checked, "answers", new.from_s + self.overlap,
-                       [old.copy, new.copy], events, misses)
+        return Outcome(
+            "FAIL",
+            f"{old.copy} and {new.copy} both led for {to_s - new.from_s:.1f} s",
+            checked,
+            "answers",
+            new.from_s + self.overlap,
+            [old.copy, new.copy],
+            events,
+            misses,
+        )
 
 
 def _vacancies(terms: Sequence[Term]) -> Iterator[Lapse]:

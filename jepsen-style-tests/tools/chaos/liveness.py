@@ -53,8 +53,12 @@ def _dropped_output(evidence: Evidence, copies: Sequence[str], checked: int, uni
     copy = next((copy for copy in copies if copy in evidence.truncated), None)
     if copy is None:
         return None
-    return Outcome("UNKNOWN", f"{copy} printed too much, so the time before {evidence.lines[copy][0][0]:.0f} s was not checked; "
-                   "print less often, or use a shorter --time", checked, unit)
+    return Outcome(
+        "UNKNOWN",
+        f"{copy} printed too much, so the time before {evidence.lines[copy][0][0]:.0f} s was not checked; print less often, or use a shorter --time",
+        checked,
+        unit,
+    )
 
 
 def _misses(lapse: Lapse, calms: Sequence[Interval], within: float) -> list[Interval]:
@@ -72,23 +76,31 @@ def _limited(evidence: Evidence, limit: Limit) -> list[Interval]:
 
 def _is_restart(miss: Interval, evidence: Evidence, within: float) -> bool:
     """Returns true if a copy restarted in time after an exit, and the miss is no longer than its start explains."""
-    return (miss[1] - miss[0] < within + evidence.startup_s
-            and any(miss[0] <= life.from_s <= miss[0] + within for lives in evidence.lives.values() for life in lives[1:]))
+    return miss[1] - miss[0] < within + evidence.startup_s and any(
+        miss[0] <= life.from_s <= miss[0] + within for lives in evidence.lives.values() for life in lives[1:]
+    )
 
 
 def first_violation(lapses: Iterable[Lapse], evidence: Evidence, limit: Limit, checked: int, unit: str) -> Outcome | None:
     """Reports the first lapse that lasted too long. No overload excuses a lapse of AMPLE_S without faults."""
     limited, within = _limited(evidence, limit), limit.within
-    late = [(lapse, misses) for lapse in lapses
-            if (misses := [miss for miss in _misses(lapse, limited, within) if not _is_restart(miss, evidence, within)])]
+    late = [(lapse, misses) for lapse in lapses if (misses := [miss for miss in _misses(lapse, limited, within) if not _is_restart(miss, evidence, within)])]
     if not late:
         return None
     is_stuck = any(lapse.is_stuck or sum(to_s - from_s for from_s, to_s in misses) >= AMPLE_S for lapse, misses in late)
     lapse, from_s = min(((lapse, misses[0][0]) for lapse, misses in late), key=lambda one: one[1])
     is_calm = any(healed_s <= from_s < until_s for healed_s, until_s in (evidence.lead_in, *evidence.calms))
     when = "without a fault" if is_calm else "during a fault of a minority of the members"
-    return Outcome("FAIL", f"{lapse.text} for more than {within:g} s {when}, from {from_s:.1f} s on", checked, unit, from_s + within,
-                   lapse.copies, lapse.events, () if is_stuck else sorted({miss for _, misses in late for miss in misses}))
+    return Outcome(
+        "FAIL",
+        f"{lapse.text} for more than {within:g} s {when}, from {from_s:.1f} s on",
+        checked,
+        unit,
+        from_s + within,
+        lapse.copies,
+        lapse.events,
+        () if is_stuck else sorted({miss for _, misses in late for miss in misses}),
+    )
 
 
 def untested_minority(evidence: Evidence, limit: Limit, checked: int, unit: str, changes_s: Sequence[float] | None = None) -> Outcome | None:
@@ -96,15 +108,23 @@ def untested_minority(evidence: Evidence, limit: Limit, checked: int, unit: str,
     that a cache follows, there must have been a change to miss behind each partitioned member."""
     if not limit.minority:
         return None
-    tests = [(fault, (fault["from_s"], fault["to_s"] - limit.within)) for _, faults in evidence.minority_rounds() for fault in faults
-             if reached_by(fault) and fault["to_s"] - fault["from_s"] > limit.within]
+    tests = [
+        (fault, (fault["from_s"], fault["to_s"] - limit.within))
+        for _, faults in evidence.minority_rounds()
+        for fault in faults
+        if reached_by(fault) and fault["to_s"] - fault["from_s"] > limit.within
+    ]
     if not tests:
         return Outcome("UNKNOWN", f"no fault of a minority of the members reached the service for {limit.within:g} s", checked, unit)
     tested = [fault for fault, early in tests if changes_s is None or count_during(changes_s, [(early[0] + IN_FLIGHT_S, max(early))]) > 0]
     for fault, _ in tests:
         if not tested or (fault["kind"] == "partition" and all(one["members"] != fault["members"] for one in tested)):
-            return Outcome("UNKNOWN", f"no key changed early in the {fault['kind']} of {' and '.join(fault['members'])}; "
-                           "the writer must switch to another member", checked, unit)
+            return Outcome(
+                "UNKNOWN",
+                f"no key changed early in the {fault['kind']} of {' and '.join(fault['members'])}; the writer must switch to another member",
+                checked,
+                unit,
+            )
     return None
 
 
@@ -188,8 +208,7 @@ class Agrees:
         if lapse is not None:
             yield dataclasses.replace(lapse, to_s=math.inf)
 
-    def _describe(self, from_s: float, to_s: float, last: dict[str, tuple[float, str | None]],
-                  answers: dict[str, tuple[str, ...] | None]) -> Lapse:
+    def _describe(self, from_s: float, to_s: float, last: dict[str, tuple[float, str | None]], answers: dict[str, tuple[str, ...] | None]) -> Lapse:
         silent = [copy for copy, answer in answers.items() if answer is None]
         copies = silent or list({answer: copy for copy, answer in reversed(answers.items())}.values())[::-1]
         text = f"the last line of {silent[0]} did not match" if silent else f"{copies[0]} and {copies[1]} disagreed"
@@ -226,8 +245,7 @@ class Cache:
         if violation := first_violation(lapses, evidence, self, len(changes), "changes"):
             return violation
         changes_s = sorted(at_s for at_s, _, _ in changes)
-        if untested := (_dropped_output(evidence, copies, len(changes), "changes")
-                        or untested_minority(evidence, self, len(changes), "changes", changes_s)):
+        if untested := (_dropped_output(evidence, copies, len(changes), "changes") or untested_minority(evidence, self, len(changes), "changes", changes_s)):
             return untested
         last_check_s = max((healed_s for healed_s, _ in _long_calms(evidence, self.within)), default=-1.0)
         faults = [fault for fault in evidence.faults_of(["disconnect-program"], copies) if fault[0] < last_check_s]

@@ -27,10 +27,32 @@ class ClientsFailed(Exception):
 class Clients:
     """`heard` gets each of its lines, on a thread of its own, and at last {"is": "gone"}. A context manager."""
 
-    def __init__(self, program: str, endpoints: Sequence[str], workloads: Sequence[str], seed: int, rate: int,
-                 heard: Callable[[dict[str, Any]], None], history: str | None = None, zookeeper: str = ""):
-        self._command = ["setpriv", "--pdeathsig", "KILL", "--", program, "--endpoints", ",".join(endpoints),
-                         "--workloads", ",".join(workloads), "--seed", str(seed), "--rate", str(rate)]
+    def __init__(
+        self,
+        program: str,
+        endpoints: Sequence[str],
+        workloads: Sequence[str],
+        seed: int,
+        rate: int,
+        heard: Callable[[dict[str, Any]], None],
+        history: str | None = None,
+        zookeeper: str = "",
+    ):
+        self._command = [
+            "setpriv",
+            "--pdeathsig",
+            "KILL",
+            "--",
+            program,
+            "--endpoints",
+            ",".join(endpoints),
+            "--workloads",
+            ",".join(workloads),
+            "--seed",
+            str(seed),
+            "--rate",
+            str(rate),
+        ]
         if history is not None:
             self._command += ["--history", history]
         if zookeeper:
@@ -41,10 +63,13 @@ class Clients:
 
     def __enter__(self) -> "Clients":
         # A session of its own: Ctrl-C is for this program, which then ends them.
-        self._process = subprocess.Popen(self._command, text=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-                                         stderr=subprocess.PIPE, env=self._environment, start_new_session=True)
-        self._threads = [threading.Thread(target=self._read, daemon=True),
-                         threading.Thread(target=self._read_errors, args=(self._process.stderr,), daemon=True)]
+        self._process = subprocess.Popen(
+            self._command, text=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE, env=self._environment, start_new_session=True
+        )
+        self._threads = [
+            threading.Thread(target=self._read, daemon=True),
+            threading.Thread(target=self._read_errors, args=(self._process.stderr,), daemon=True),
+        ]
         for thread in self._threads:
             thread.start()
         return self
@@ -93,8 +118,17 @@ class Load:
     manager; entering returns when they work. With `history`, `finish` saves what the checkers read in that directory.
     `zookeeper` is the connect string of the members' ZooKeeper listeners, in the order of `endpoints`."""
 
-    def __init__(self, program: str, endpoints: Sequence[str], workloads: Sequence[str], seed: int, rate: int, recoveries: Recoveries,
-                 history: str | None = None, zookeeper: str = ""):
+    def __init__(
+        self,
+        program: str,
+        endpoints: Sequence[str],
+        workloads: Sequence[str],
+        seed: int,
+        rate: int,
+        recoveries: Recoveries,
+        history: str | None = None,
+        zookeeper: str = "",
+    ):
         self._events: queue.Queue[dict[str, Any]] = queue.Queue()
         self._clients = Clients(program, endpoints, workloads, seed, rate, self._events.put, history, zookeeper)
         self._recoveries = recoveries
@@ -177,17 +211,29 @@ def judged_again(program: str, directory: str, began: float = 0.0) -> list[dict[
 
 def compared(program: str, members: Mapping[str, str]) -> dict[str, Any]:
     """Whether the members, by name with their addresses, hold the same: the property as the result has it. All must serve."""
-    done = subprocess.run([program, "--compare", "--endpoints", ",".join(members.values())], stdin=subprocess.DEVNULL, capture_output=True,
-                          text=True, check=False, timeout=COMPARED_WITHIN_S,
-                          env=os.environ | credentials_for(next(iter(members.values()))).for_workloads())
+    done = subprocess.run(
+        [program, "--compare", "--endpoints", ",".join(members.values())],
+        stdin=subprocess.DEVNULL,
+        capture_output=True,
+        text=True,
+        check=False,
+        timeout=COMPARED_WITHIN_S,
+        env=os.environ | credentials_for(next(iter(members.values()))).for_workloads(),
+    )
     if not done.stdout:
         raise ClientsFailed(f"{program} --compare exited with status {done.returncode}: {done.stderr.strip()}")
     said = json.loads(done.stdout)
     explanation = said["explanation"]
     for name, address in members.items():
         explanation = explanation.replace(address, name)
-    return {"name": "all members hold the same", "verdict": said["verdict"], "anomaly": said["anomaly"], "explanation": explanation,
-            "checked": said["checked"], "unit": said["unit"]}
+    return {
+        "name": "all members hold the same",
+        "verdict": said["verdict"],
+        "anomaly": said["anomaly"],
+        "explanation": explanation,
+        "checked": said["checked"],
+        "unit": said["unit"],
+    }
 
 
 def workloads_of(program: str) -> list[str]:

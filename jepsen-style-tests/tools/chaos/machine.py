@@ -68,8 +68,14 @@ class Machine(Program):
         self.preload = Preload(library, f"{self._data_dir}.faults", self._data_dir)
         self._channel, theirs = socket.socketpair(type=socket.SOCK_SEQPACKET)
         with theirs:
-            self._reaper = subprocess.Popen([sys.executable, "-I", "-S", reaper.__file__, str(theirs.fileno())], stdin=subprocess.PIPE,
-                                            stdout=subprocess.DEVNULL, text=True, pass_fds=[theirs.fileno()], start_new_session=True)
+            self._reaper = subprocess.Popen(
+                [sys.executable, "-I", "-S", reaper.__file__, str(theirs.fileno())],
+                stdin=subprocess.PIPE,
+                stdout=subprocess.DEVNULL,
+                text=True,
+                pass_fds=[theirs.fileno()],
+                start_new_session=True,
+            )
         assert self._reaper.stdin is not None
         with self._reaper.stdin as orders:
             json.dump([self._command, os.environ | self.environment | (self.preload.environment if spec.preload else {})], orders)

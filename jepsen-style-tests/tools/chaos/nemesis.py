@@ -42,9 +42,17 @@ class Nemesis:
     """`clock` says how many seconds the run has lasted, `leader` which member leads, if any. Without `faults` only programs of
     the user's can be hit. Faults that aim at the leading copy, or outlast a lease, need `service`."""
 
-    def __init__(self, schedule: Schedule, faults: Faults | None, members: Sequence[Any], programs: Sequence[Any],
-                 clock: Callable[[], float], leader: Callable[[], str | None], listener: Listener,
-                 versions: Sequence[Binary] = ()):
+    def __init__(
+        self,
+        schedule: Schedule,
+        faults: Faults | None,
+        members: Sequence[Any],
+        programs: Sequence[Any],
+        clock: Callable[[], float],
+        leader: Callable[[], str | None],
+        listener: Listener,
+        versions: Sequence[Binary] = (),
+    ):
         self._schedule = schedule
         self._faults = faults
         self._members = members
@@ -153,8 +161,15 @@ class Nemesis:
             return
         if ends_calm and not is_aimed:
             self._broken()
-        hit = Hit(self._faults, targets, [one for one in everybody if one not in targets], fault.amount, fault.one_way,
-                  self._versions, self.service.recorded_revision if self.service is not None else lambda: None)
+        hit = Hit(
+            self._faults,
+            targets,
+            [one for one in everybody if one not in targets],
+            fault.amount,
+            fault.one_way,
+            self._versions,
+            self.service.recorded_revision if self.service is not None else lambda: None,
+        )
         hit_names = [target.name for target in targets]
         text = kind.tells(hit)
         if fault.past_lease and (is_over := self._lease_outlived(kind, hit)):
@@ -190,7 +205,8 @@ class Nemesis:
             roles: dict[str, Callable[[], list[str]]] = {
                 LEADING_COPY: lambda: [service.aim.leading_copy(self._down)],
                 STANDBY_COPIES: lambda: service.aim.standby_copies(self._down),
-                USED_MEMBER: lambda: [service.reach.used_member(service.aim.known_leader()) or LEADER]}
+                USED_MEMBER: lambda: [service.reach.used_member(service.aim.known_leader()) or LEADER],
+            }
             is_of_copies = LEADING_COPY in names or STANDBY_COPIES in names
             names = list(dict.fromkeys(one for name in names for one in (roles[name]() if name in roles else [name])))
             if is_of_copies:

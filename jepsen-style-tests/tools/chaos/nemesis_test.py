@@ -31,6 +31,7 @@ class Noted:
             words = [argument.name if isinstance(argument, Noted) else str(argument) for argument in arguments]
             words += [name for name, value in named.items() if value]
             self._bench.calls.append(f"{self._bench.now_s:g} {' '.join(filter(None, [method, self.name, *words]))}")
+
         return note
 
 
@@ -43,8 +44,14 @@ class Bench:
         self.leader: str | None = "m1"
         listener = Noted(self)
         self.nemesis = Nemesis(
-            Schedule(100, tuple(sorted(faults, key=lambda fault: fault.at_s))), Noted(self), [Noted(self, f"m{number}") for number in range(size)],
-            [Noted(self, "worker-1")], lambda: self.now_s, lambda: self.leader, listener)
+            Schedule(100, tuple(sorted(faults, key=lambda fault: fault.at_s))),
+            Noted(self),
+            [Noted(self, f"m{number}") for number in range(size)],
+            [Noted(self, "worker-1")],
+            lambda: self.now_s,
+            lambda: self.leader,
+            listener,
+        )
 
     def play(self) -> list[str]:
         while self.nemesis.next_s is not None:
@@ -74,8 +81,7 @@ class NemesisTest(unittest.TestCase):
 
     def test_processes_come_back_alone_and_links_all_at_once(self):
         bench = Bench(Fault("partition", 1, 2, ("m0",)), Fault("kill", 2, 3, ("m1",)), Fault("slow-disk", 3, 9, ("m2",), 20))
-        self.assertEqual(bench.play(), [
-            "1 broken", "1 cut m0 m1", "1 cut m0 m2", "2 kill m1", "3 slow_disk m2 20", "5 start m1", "12 heal", "12 healed False"])
+        self.assertEqual(bench.play(), ["1 broken", "1 cut m0 m1", "1 cut m0 m2", "2 kill m1", "3 slow_disk m2 20", "5 start m1", "12 heal", "12 healed False"])
         self.assertEqual([record["to_s"] for record in bench.nemesis.records], [12, 5, 12])
 
     def test_heals_when_only_faults_are_left_whose_time_is_over(self):
@@ -179,8 +185,10 @@ class ReplaceTest(unittest.TestCase):
         self.assertNotIn("m0", " ".join(cluster.changes), "it asks the others")
         self.assertEqual(cluster.urls, {"8": "http://m1", "9": "http://m2", "10": "http://m0"})
         self.assertFalse(os.path.exists(members[0].data_dir))
-        self.assertEqual(members[0].cluster_flags, [
-            "--initial-cluster=m1=http://m1,m2=http://m2,m0=http://m0", "--initial-cluster-state=existing", "--quota-backend-bytes=7"])
+        self.assertEqual(
+            members[0].cluster_flags,
+            ["--initial-cluster=m1=http://m1,m2=http://m2,m0=http://m0", "--initial-cluster-state=existing", "--quota-backend-bytes=7"],
+        )
         self.assertEqual(bench.calls, ["0 kill m0", "0 start m0"])
         self.assertEqual(cluster.asked, 2, "the change is over when the member takes part")
 

@@ -84,6 +84,8 @@ class Overload:
         share = min(self.share(*window) for window in windows)
         if share <= BUSY_SHARE:
             return verdict
-        reason = (f"The machine was overloaded (processes waited for a CPU {share:.0%} of the time), so the missed time limit proves nothing. "
-                  "Repeat the run on an idle machine, or raise the limit.")
+        reason = (
+            f"The machine was overloaded (processes waited for a CPU {share:.0%} of the time), so the missed time limit proves nothing. "
+            "Repeat the run on an idle machine, or raise the limit."
+        )
         return verdict | {"verdict": "UNKNOWN", "explanation": reason + (f" Measured: {verdict['explanation']}" if verdict["explanation"] else "")}

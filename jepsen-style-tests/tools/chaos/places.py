@@ -34,6 +34,7 @@ class Places:
 
     def filled(self, text: str, copy: str | None = None) -> str:
         """Returns the text for this copy. Without a copy, only the placeholders that name one are filled in. Raises ScenarioError."""
+
         def value(match: re.Match[str]) -> str:
             word, kind, port, owner = match.groups()
             if word:
@@ -45,10 +46,12 @@ class Places:
             listeners = [name for name, spec in self._specs.items() if spec.mentions(re.escape(f"{{port:{port}}}"))]
             owners = [name for name in listeners if (kind == "addresses" and not owner) or name == (owner or copy)]
             if not owners:
-                raise ScenarioError(f"cannot fill in {match[0]}: the copies with {{port:{port}}} in their command or env are: "
-                                    + (", ".join(listeners) or "none"))
+                raise ScenarioError(
+                    f"cannot fill in {match[0]}: the copies with {{port:{port}}} in their command or env are: " + (", ".join(listeners) or "none")
+                )
             ports = [self._reserved(name, port) for name in owners]
             return str(ports[0][0].number) if kind == "port" else ",".join(f"127.0.0.1:{its[-1].number}" for its in ports)
+
         return PLACE.sub(value, text)
 
     def _word(self, word: str, copy: str) -> str:
@@ -56,8 +59,7 @@ class Places:
         zookeeper = self._environment.get(ZOOKEEPER_VARIABLE) or os.environ.get(ZOOKEEPER_VARIABLE) or ""
         if word == "zookeeper" and not zookeeper:
             raise ScenarioError(f"program {spec.name}: cannot fill in {{zookeeper}}: the cluster has no {ZOOKEEPER_VARIABLE}")
-        return {"endpoints": self._environment["CONCLAVE_ENDPOINTS"], "zookeeper": zookeeper, "name": copy,
-                "number": str(spec.names().index(copy) + 1)}[word]
+        return {"endpoints": self._environment["CONCLAVE_ENDPOINTS"], "zookeeper": zookeeper, "name": copy, "number": str(spec.names().index(copy) + 1)}[word]
 
     def _reserved(self, copy: str, name: str) -> list[ReservedPort]:
         if (copy, name) not in self._ports:

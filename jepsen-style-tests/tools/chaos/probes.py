@@ -31,9 +31,12 @@ class Probe:
     def ask(self) -> bool:
         """Returns true if the command exits with 0 in time, and its output matches the pattern."""
         try:
-            with tempfile.TemporaryFile() as output, subprocess.Popen(
-                    self._command, env=os.environ | self.copy.environment, stdin=subprocess.DEVNULL, stdout=output, stderr=output,
-                    start_new_session=True) as process:
+            with (
+                tempfile.TemporaryFile() as output,
+                subprocess.Popen(
+                    self._command, env=os.environ | self.copy.environment, stdin=subprocess.DEVNULL, stdout=output, stderr=output, start_new_session=True
+                ) as process,
+            ):
                 try:
                     status = process.wait(ANSWER_WITHIN_S)
                 finally:

@@ -64,8 +64,7 @@ class Program:
     """A process. It leads a process group, which ends with it. Started by the main thread only: the kernel kills it when the
     thread that started it ends."""
 
-    def __init__(self, name: str, command: Sequence[str], environment: Mapping[str, str], directory: str,
-                 clock: Callable[[], float]):
+    def __init__(self, name: str, command: Sequence[str], environment: Mapping[str, str], directory: str, clock: Callable[[], float]):
         self.name = name
         self.on_start: Callable[[int], None] | None = None  # see cluster.links.ClientProgram
         self._command = ["setpriv", "--pdeathsig", "KILL", "--", *command]
@@ -116,8 +115,10 @@ class Program:
         started_s = self._clock()
         self._process = self._spawn()
         self._started_s = started_s
-        self._readers = [threading.Thread(target=output.read, args=(stream,), daemon=True)
-                         for output, stream in ((self._output, self._process.stdout), (self._errors, self._process.stderr))]
+        self._readers = [
+            threading.Thread(target=output.read, args=(stream,), daemon=True)
+            for output, stream in ((self._output, self._process.stdout), (self._errors, self._process.stderr))
+        ]
         for reader in self._readers:
             reader.start()
 
@@ -140,8 +141,16 @@ class Program:
     def _spawn(self) -> Process:
         if self.on_start is not None:
             self.on_start(0)
-        process = subprocess.Popen(self._command, env=os.environ | self._environment, encoding="utf-8", errors="replace",
-                                   stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE, start_new_session=True)
+        process = subprocess.Popen(
+            self._command,
+            env=os.environ | self._environment,
+            encoding="utf-8",
+            errors="replace",
+            stdin=subprocess.DEVNULL,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.PIPE,
+            start_new_session=True,
+        )
         if self.on_start is not None:
             self.on_start(process.pid)
         return process

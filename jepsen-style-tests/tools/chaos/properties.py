@@ -32,8 +32,16 @@ class Command:
             with tempfile.NamedTemporaryFile("w", prefix="conclave-history-", suffix=".json") as history:
                 print(json.dumps(evidence.to_dict()), file=history, flush=True)
                 done = subprocess.run(
-                    [evidence.filled.get(word, word) for word in self.run], env=os.environ | evidence.environment | {"CONCLAVE_HISTORY": history.name},
-                    text=True, errors="replace", timeout=COMMAND_MAX_S, check=False, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+                    [evidence.filled.get(word, word) for word in self.run],
+                    env=os.environ | evidence.environment | {"CONCLAVE_HISTORY": history.name},
+                    text=True,
+                    errors="replace",
+                    timeout=COMMAND_MAX_S,
+                    check=False,
+                    stdin=subprocess.DEVNULL,
+                    stdout=subprocess.PIPE,
+                    stderr=subprocess.STDOUT,
+                )
         except (OSError, subprocess.TimeoutExpired) as error:
             return Outcome("UNKNOWN", str(error), 0, "runs")
         verdict = {0: "PASS", 1: "FAIL"}.get(done.returncode, "UNKNOWN")
@@ -68,8 +76,9 @@ def judge(wanted: Property, evidence: Evidence) -> dict[str, Any]:
     if keys is not None and not any(recorded.covers(keys) for recorded in evidence.recorded):
         # The record ends early. A safety violation in it stands, but every other verdict needs the rest.
         if outcome.verdict != "FAIL" or isinstance(wanted, (Recovers, Cache, Command)):
-            outcome = Outcome("UNKNOWN", "not all writes were recorded: the keys were not watched, could not be read, or were compacted first",
-                              outcome.checked, outcome.unit)
+            outcome = Outcome(
+                "UNKNOWN", "not all writes were recorded: the keys were not watched, could not be read, or were compacted first", outcome.checked, outcome.unit
+            )
     subject = " ".join(wanted.run) if isinstance(wanted, Command) else keys.text if keys is not None else getattr(wanted, "program", "")
     return outcome.to_dict(f"{wanted.name}: {subject}")
 

@@ -49,11 +49,16 @@ class SafetyTest(JudgedTest):
     def test_one_leader_passes_only_if_a_replaced_leader_came_back(self):
         def under(*faults, leaders=self.LEADERS, until_s=9):
             return values("by 7", None, "by 9", "by 9", faults=faults, leaders=leaders, lives={"w-1": [Life(0, until_s)]})
+
         self.expect("UNKNOWN", "could not be identified", self.LEADER, under(fault("pause-program", 0.5, 2.5, "w-1"), leaders={}))
         self.expect("UNKNOWN", "no leader came back", self.LEADER, under(fault("cut-program", 0.5, 2.5, "w-1"), until_s=1))
         self.expect("PASS", "1 hand-overs", self.LEADER, under(fault("pause-program", 0.5, 2.5, "w-1")))
-        for other in (fault("kill-program", 0.5, 2.5, "w-1"), fault("pause-program", 0.5, 2.5, "w-3"), fault("cut-program", 0.5, 0.9, "w-1"),
-                      fault("pause-program", 0.5, 3.5, "w-1")):
+        for other in (
+            fault("kill-program", 0.5, 2.5, "w-1"),
+            fault("pause-program", 0.5, 2.5, "w-3"),
+            fault("cut-program", 0.5, 0.9, "w-1"),
+            fault("pause-program", 0.5, 3.5, "w-1"),
+        ):
             self.expect("UNKNOWN", "no leader came back", self.LEADER, under(other))
         self.expect("UNKNOWN", "0 hand-overs", self.LEADER, values("by 7", "by 7"))
 

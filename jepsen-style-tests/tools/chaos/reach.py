@@ -92,14 +92,24 @@ class Reach:
 
     def _has_used(self, members: Sequence[str], since: float) -> bool:
         assert self._relay is not None
-        return any(member in members and unused_s <= time.monotonic() - since
-                   for copy in self._copies for member, unused_s in self._relay.use_of(copy).unused_s.items())
+        return any(
+            member in members and unused_s <= time.monotonic() - since
+            for copy in self._copies
+            for member, unused_s in self._relay.use_of(copy).unused_s.items()
+        )
 
     def unanswered(self, writes: Mapping[str, Sequence[Write]]) -> list[int]:
         """Returns the revisions of the writes whose values were seen in requests that lost their answers."""
         losses = [one for one in self._ended if one.unanswered]
-        return sorted({write.revision for of_key in writes.values() for write in of_key for loss in losses
-                       if loss.record["from_s"] <= write.at_s <= loss.record["to_s"] and is_sent_in(write.value or "", loss.unanswered)})
+        return sorted(
+            {
+                write.revision
+                for of_key in writes.values()
+                for write in of_key
+                for loss in losses
+                if loss.record["from_s"] <= write.at_s <= loss.record["to_s"] and is_sent_in(write.value or "", loss.unanswered)
+            }
+        )
 
     def _collect(self, copies: Sequence[str]) -> None:
         """Credits each copy's latest impact to all of its faults in force, because faults can overlap."""

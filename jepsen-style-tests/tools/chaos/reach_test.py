@@ -59,18 +59,38 @@ class ReachTest(unittest.TestCase):
 class EvidenceTest(JudgedTest):
     def test_no_property_passes_by_a_fault_that_reached_nothing(self):
         lines = {"w-1": [(0, 'cache {"k": "1"}'), (3, 'cache {"k": "4"}')], "w-2": [(0, 'cache {"k": "1"}'), (3, 'cache {"k": "4"}')]}
-        for kind, wanted in (("cut-program", OneLeader("k")), ("cut-program", NoLostUpdate("k")), (LOSING, AtMostOnce("k")),
-                             ("disconnect-program", Cache("w", "k", within=3)), ("cut-program", Recovers("k", 3)), ("cut-program", Agrees("w", "cache", 3))):
+        for kind, wanted in (
+            ("cut-program", OneLeader("k")),
+            ("cut-program", NoLostUpdate("k")),
+            (LOSING, AtMostOnce("k")),
+            ("disconnect-program", Cache("w", "k", within=3)),
+            ("cut-program", Recovers("k", 3)),
+            ("cut-program", Agrees("w", "cache", 3)),
+        ):
             for reached, verdict, explanation in ((["w-1"], "PASS", ""), ([], "UNKNOWN", f"{kind} had no effect")):
                 with self.subTest(wanted=wanted, reached=reached):
-                    self.expect(verdict, explanation, wanted, values(
-                        "1", "2", "3", "4", lines=lines, calms=[(1.5, 5)], faults=[fault(kind, 0.5, 1.5, "w-1", "w-2") | {"reached": reached}],
-                        leaders={"k": {1: "w-1"}}, lives={"w-1": [Life(0, 9)]}))
+                    self.expect(
+                        verdict,
+                        explanation,
+                        wanted,
+                        values(
+                            "1",
+                            "2",
+                            "3",
+                            "4",
+                            lines=lines,
+                            calms=[(1.5, 5)],
+                            faults=[fault(kind, 0.5, 1.5, "w-1", "w-2") | {"reached": reached}],
+                            leaders={"k": {1: "w-1"}},
+                            lives={"w-1": [Life(0, 9)]},
+                        ),
+                    )
 
     def test_writes_of_a_copy_that_got_its_answers_are_no_evidence(self):
         def under(**more):
             loss = fault(LOSING, 1.5, 3.5, "reader") | {"reached": ["reader"]}
             return record((2, "k/1", "a"), (3, "k/2", "b"), lines={"reader": [], "writer": []}, faults=[loss], **more)
+
         self.expect("UNKNOWN", "aim that fault at all copies", AtMostOnce("k/"), under())
         self.expect("PASS", "1 were applied", AtMostOnce("k/"), under(unanswered=[3]))
 
@@ -91,16 +111,27 @@ class OptionsTest(unittest.TestCase):
             return settings.Settings(command.parser().parse_args(["run", f"--scenario={path}", *options]))
 
     def test_zookeeper_is_served_if_the_scenario_shows_a_need(self):
-        for wanted in (self.settings("--zookeeper"), self.settings(zookeeper=True), self.settings(key="zk/a"),
-                       self.settings(words=["--hosts={zookeeper}"]), self.settings(words=["$CONCLAVE_ZOOKEEPER"])):
+        for wanted in (
+            self.settings("--zookeeper"),
+            self.settings(zookeeper=True),
+            self.settings(key="zk/a"),
+            self.settings(words=["--hosts={zookeeper}"]),
+            self.settings(words=["$CONCLAVE_ZOOKEEPER"]),
+        ):
             self.assertTrue(wanted.zookeeper)
-        for unwanted in (self.settings(), self.settings(words=["${zookeeper}"]), self.settings(key="zk/a", zookeeper=False),
-                         self.settings("--server=etcd", key="zk/a")):
+        for unwanted in (
+            self.settings(),
+            self.settings(words=["${zookeeper}"]),
+            self.settings(key="zk/a", zookeeper=False),
+            self.settings("--server=etcd", key="zk/a"),
+        ):
             self.assertFalse(unwanted.zookeeper)
         with self.assertRaisesRegex(Refused, "not etcd"):
             self.settings("--server=etcd", "--zookeeper")
 
     def test_fail_fast_skips_the_runs_after_a_violation(self):
         verdicts = ["PASS", "UNKNOWN", "FAIL", "PASS"]
-        status = output.run_each(argparse.Namespace(report=None, junit_path=None), ["-1", "-2", "-3", "-4"], lambda _: {"verdict": verdicts.pop(0)}, fail_fast=True)
+        status = output.run_each(
+            argparse.Namespace(report=None, junit_path=None), ["-1", "-2", "-3", "-4"], lambda _: {"verdict": verdicts.pop(0)}, fail_fast=True
+        )
         self.assertEqual((status, verdicts), (output.VIOLATED, ["PASS"]))

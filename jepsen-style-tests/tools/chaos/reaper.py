@@ -62,8 +62,7 @@ def signal_all(root: int, number: int) -> set[int]:
     denied = set() if stops else signal_all(root, signal.SIGSTOP)
     signalled: set[int] = set()
     deadline = time.monotonic() + SIGNAL_WITHIN_S
-    while left := [pid for pid, state in descendants(root).items()
-                   if pid not in denied and not (stops and pid in signalled and state in NOT_RUNNING)]:
+    while left := [pid for pid, state in descendants(root).items() if pid not in denied and not (stops and pid in signalled and state in NOT_RUNNING)]:
         if time.monotonic() > deadline:
             break
         denied |= _send(left if stops else left[::-1], number)
@@ -93,8 +92,15 @@ def main(channel: socket.socket) -> None:
             signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGCHLD])
             # Not posix_spawn, with which conda-forge's Python cannot start a session.
             child = subprocess.Popen(
-                command, executable=shutil.which(command[0]), env=environment, stdin=subprocess.DEVNULL, stdout=outputs[0], stderr=outputs[1],
-                start_new_session=True, preexec_fn=lambda: signal.pthread_sigmask(signal.SIG_SETMASK, []))
+                command,
+                executable=shutil.which(command[0]),
+                env=environment,
+                stdin=subprocess.DEVNULL,
+                stdout=outputs[0],
+                stderr=outputs[1],
+                start_new_session=True,
+                preexec_fn=lambda: signal.pthread_sigmask(signal.SIG_SETMASK, []),
+            )
             child.returncode = 0  # so that only `reap` waits for it
             first = child.pid
             channel.send(b"%d" % first)

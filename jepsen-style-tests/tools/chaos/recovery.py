@@ -43,10 +43,14 @@ class Recoveries:
         nobody looks."""
         if not self._workloads:
             return []
-        return [{"healed_s": round(heal.at_s, 3),
-                 "served_s": round(max(heal.served.values()), 3) if len(heal.served) == len(self._workloads) else None,
-                 **({"interrupted": True} if self._is_interrupted(heal) else {})}
-                for heal in self._heals]
+        return [
+            {
+                "healed_s": round(heal.at_s, 3),
+                "served_s": round(max(heal.served.values()), 3) if len(heal.served) == len(self._workloads) else None,
+                **({"interrupted": True} if self._is_interrupted(heal) else {}),
+            }
+            for heal in self._heals
+        ]
 
     def _is_interrupted(self, heal: _Heal) -> bool:
         """Returns true if the next fault came before both the recovery and its time limit."""
@@ -70,6 +74,11 @@ class Recoveries:
                     is_outage |= served_s is None and took_s >= AMPLE_S
         explanation = "; ".join(late) if late else f"{worst_s:.2f} s at most" if judged else f"no heal was followed by {self._within_s:g} s without faults"
         missed = {"at_s": round(misses[0]["from_s"] + self._within_s, 3), "misses": misses, "latency": not is_outage} if misses else {}
-        return {"name": f"service returns within {self._within_s:g} s of the last heal",
-                "verdict": "FAIL" if late else "PASS" if judged else "UNKNOWN",
-                "explanation": explanation, "checked": judged, "unit": "recoveries", **missed}
+        return {
+            "name": f"service returns within {self._within_s:g} s of the last heal",
+            "verdict": "FAIL" if late else "PASS" if judged else "UNKNOWN",
+            "explanation": explanation,
+            "checked": judged,
+            "unit": "recoveries",
+            **missed,
+        }

@@ -39,7 +39,7 @@ class Reducer:
     def _without_parts(self, schedule: Schedule, part: int) -> Schedule:
         position = 0
         while position < len(schedule.faults):
-            faults = schedule.faults[:position] + schedule.faults[position + part:]
+            faults = schedule.faults[:position] + schedule.faults[position + part :]
             shorter = self._try(schedule, faults)
             if shorter is None:
                 position += part
@@ -50,7 +50,7 @@ class Reducer:
     def _with_shorter(self, schedule: Schedule, position: int) -> Schedule:
         while (fault := schedule.faults[position]).for_s >= 2 * SHORTEST_S:
             half = dataclasses.replace(fault, for_s=round(fault.for_s / 2, 3))
-            shorter = self._try(schedule, (*schedule.faults[:position], half, *schedule.faults[position + 1:]))
+            shorter = self._try(schedule, (*schedule.faults[:position], half, *schedule.faults[position + 1 :]))
             if shorter is None:
                 break
             schedule = shorter

@@ -25,10 +25,12 @@ SCRIPTS = ("elements.js", "numbers.js", "series.js", "lanes.js", "service.js", "
 def write_report(result: dict[str, Any], path: str) -> None:
     """Raises UnreadableResult, which names what is wrong, and OSError."""
     shown = read_result(result)
-    body = (f'<header>\n<p class="title">{escaped(shown["title"])}</p>\n'
-            f'<h1>{chip(shown["verdict"])} {escaped(headline(shown))}</h1>\n{facts_list(facts(shown))}\n'
-            f'<p class="quiet">{escaped(origin(shown))}</p>\n</header>\n'
-            '<div id="report"><noscript><p>The plots and tables need JavaScript.</p></noscript></div>')
+    body = (
+        f'<header>\n<p class="title">{escaped(shown["title"])}</p>\n'
+        f"<h1>{chip(shown['verdict'])} {escaped(headline(shown))}</h1>\n{facts_list(facts(shown))}\n"
+        f'<p class="quiet">{escaped(origin(shown))}</p>\n</header>\n'
+        '<div id="report"><noscript><p>The plots and tables need JavaScript.</p></noscript></div>'
+    )
     overloaded = Overload(shown.pop("cpu_waits")).spans(shown["seconds"])
     faults = [fault | {"had_effect": had_effect(fault, has_workloads(shown))} for fault in shown["faults"]]
     data = shown | {"faults": faults, "clients": load_rows(shown), "leaders": leader_spans(shown), "overloaded": overloaded}

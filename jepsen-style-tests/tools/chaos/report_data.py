@@ -22,8 +22,7 @@ class UnreadableResult(ValueError):
 def readable(text: str, limit: int = TEXT_MAX) -> str:
     """Every character visible, for keys and values are anything: control characters, marks that turn the direction of text
     and halves of characters are written as escapes. Of long text the beginning, and its length."""
-    seen = "".join(sign if sign.isprintable() or sign == "\n" else sign.encode("unicode_escape").decode()
-                   for sign in text[:limit])
+    seen = "".join(sign if sign.isprintable() or sign == "\n" else sign.encode("unicode_escape").decode() for sign in text[:limit])
     return seen if len(text) <= limit else f"{seen}… ({len(text):,} characters)"
 
 
@@ -34,6 +33,7 @@ def _text(limit: int = TEXT_MAX) -> Reader:
         if not isinstance(value, str):
             raise UnreadableResult(f"{place} is not a string")
         return readable(value, limit)
+
     return read
 
 
@@ -75,6 +75,7 @@ def _list(item: Reader) -> Reader:
         if not isinstance(value, list):
             raise UnreadableResult(f"{place} is not a list")
         return [item(one, f"{place}[{number}]") for number, one in enumerate(value)]
+
     return read
 
 
@@ -83,6 +84,7 @@ def _record(**fields: Reader) -> Reader:
         if not isinstance(value, dict):
             raise UnreadableResult(f"{place} is not an object")
         return {name: field(value.get(name), f"{place}.{name}") for name, field in fields.items()}
+
     return read
 
 
@@ -105,29 +107,43 @@ def _sample(value: Any, place: str) -> list[float]:
 
 
 SERVICE = _record(
-    copies=_list(_name), writes=_writes,
+    copies=_list(_name),
+    writes=_writes,
     terms=_list(_record(key=_text(), copy=_name, token=_digits, from_s=_moment, to_s=_number, writes=_count)),
     output=_list(_record(at_s=_moment, copy=_name, stream=_name, text=_text())),
     exits=_list(_record(at_s=_moment, copy=_name, status=_digits)),
 )
 FAULTS = _list(_record(from_s=_moment, to_s=_number, kind=_name, members=_list(_name), reached=_optional(_list(_name)), text=_text()))
 JUDGED = {
-    "verdict": _name, "anomaly": _name, "explanation": _text(EXPLANATION_MAX), "checked": _count, "unit": _name,
+    "verdict": _name,
+    "anomaly": _name,
+    "explanation": _text(EXPLANATION_MAX),
+    "checked": _count,
+    "unit": _name,
     "operations": _list(_record(process=_name, called_s=_moment, returned_s=_number, outcome=_name, text=_text())),
-    "at_s": _number, "copies": _list(_name), "events": _list(_record(at_s=_number, text=_text())), "carried_over": _flag,
+    "at_s": _number,
+    "copies": _list(_name),
+    "events": _list(_record(at_s=_number, text=_text())),
+    "carried_over": _flag,
 }
 RESULT = _record(
-    title=_text(), began=_text(), seconds=_count, seed=_digits, command=_text(COMMAND_MAX),
-    server=_optional(_record(kind=_name, version=_name)), members=_list(_name), verdict=_name,
-    clients=_list(_record(at_s=_moment, workload=_name, ok=_count, fail=_count, info=_count,
-                          p50_us=_number, p99_us=_number, max_us=_number, after_load=_flag)),
+    title=_text(),
+    began=_text(),
+    seconds=_count,
+    seed=_digits,
+    command=_text(COMMAND_MAX),
+    server=_optional(_record(kind=_name, version=_name)),
+    members=_list(_name),
+    verdict=_name,
+    clients=_list(_record(at_s=_moment, workload=_name, ok=_count, fail=_count, info=_count, p50_us=_number, p99_us=_number, max_us=_number, after_load=_flag)),
     leaders=_list(_record(from_s=_moment, to_s=_number, member=_name)),
     faults=FAULTS,
     recoveries=_list(_record(healed_s=_moment, served_s=_number, interrupted=_flag)),
     verdicts=_list(_record(workload=_name, checker=_name, **JUDGED)),
     properties=_list(_record(name=_text(), **JUDGED)),
     reduced=_optional(_record(command=_text(COMMAND_MAX), faults=FAULTS)),
-    service=_optional(SERVICE), cpu_waits=_list(_sample),
+    service=_optional(SERVICE),
+    cpu_waits=_list(_sample),
     resources=_list(_record(name=_name, unit=_name, samples=_list(_sample))),
 )
 
@@ -137,7 +153,9 @@ def read_result(result: Any) -> dict[str, Any]:
     if not isinstance(result, dict) or "format" not in result:
         raise UnreadableResult("this is not a result of conclave-chaos: it does not name its format")
     if result["format"] != FORMAT:
-        raise UnreadableResult(f"the result has format {readable(str(result['format']))}, and this program reads format {FORMAT}: "
-                               "make the report with the conclave-chaos that made the result")
+        raise UnreadableResult(
+            f"the result has format {readable(str(result['format']))}, and this program reads format {FORMAT}: "
+            "make the report with the conclave-chaos that made the result"
+        )
     read: dict[str, Any] = RESULT(result, "result")
     return read

@@ -47,9 +47,11 @@ def _row(link: str, run: dict[str, Any], slowest_s: float) -> str:
     width = 0.0 if recovery is None else BAR_PIXELS * min(1, recovery / slowest_s)
     bar = f'<svg class="length{" never" if recovery == float("inf") else ""}" width="{BAR_PIXELS}" height="10" aria-hidden="true"><rect width="{width:.1f}" height="10"/></svg>'
     name = f"seed {run['seed']}" if run["seed"] else run["title"] or "report"
-    return (f'<tr><td>{chip(run["verdict"])}</td><td><a href="{escaped(link)}">{escaped(name)}</a></td><td>{escaped(headline(run))}</td>'
-            f'<td class="number">{len(effective_faults(run)):,}</td><td class="number">{operations(run, "ok", "fail", "info"):,}</td>'
-            f'<td class="number">{"–" if recovery is None else _length(recovery)}</td><td>{bar if width else ""}</td></tr>')
+    return (
+        f'<tr><td>{chip(run["verdict"])}</td><td><a href="{escaped(link)}">{escaped(name)}</a></td><td>{escaped(headline(run))}</td>'
+        f'<td class="number">{len(effective_faults(run)):,}</td><td class="number">{operations(run, "ok", "fail", "info"):,}</td>'
+        f'<td class="number">{"–" if recovery is None else _length(recovery)}</td><td>{bar if width else ""}</td></tr>'
+    )
 
 
 def write_index(results: Sequence[tuple[str, dict[str, Any]]], path: str) -> None:
@@ -68,8 +70,10 @@ def write_index(results: Sequence[tuple[str, dict[str, Any]]], path: str) -> Non
     head = "".join(f'<th scope="col"{" class=number" if name.endswith("#") else ""}>{name.rstrip("#")}</th>' for name in COLUMNS)
     rows = "\n".join(_row(link, run, max(finite, default=1) or 1) for link, run in runs)
     titles = {run["title"] for run in shown}
-    body = (f'<header>\n<p class="title">{escaped(titles.pop() if len(titles) == 1 else "")}</p>\n<h1>{chip(verdict)} {escaped(_headline(shown))}</h1>\n'
-            f'{facts_list(_facts(shown))}\n</header>\n'
-            f'<section><h2>Runs</h2>\n<div class="scrolls" tabindex="0"><table class="runs"><thead><tr>{head}</tr></thead>\n'
-            f'<tbody>\n{rows}\n</tbody></table></div></section>')
+    body = (
+        f'<header>\n<p class="title">{escaped(titles.pop() if len(titles) == 1 else "")}</p>\n<h1>{chip(verdict)} {escaped(_headline(shown))}</h1>\n'
+        f"{facts_list(_facts(shown))}\n</header>\n"
+        f'<section><h2>Runs</h2>\n<div class="scrolls" tabindex="0"><table class="runs"><thead><tr>{head}</tr></thead>\n'
+        f"<tbody>\n{rows}\n</tbody></table></div></section>"
+    )
     write_page(path, f"{verdict}: {counted(len(runs), 'run')}", verdict, body)

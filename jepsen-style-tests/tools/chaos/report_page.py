@@ -44,8 +44,7 @@ def chip(verdict: str) -> str:
 
 
 def facts_list(facts: Sequence[Fact]) -> str:
-    rows = "".join(f"<div><dt>{escaped(fact.name)}</dt><dd>{escaped(fact.value)}<small>{escaped(fact.detail)}</small></dd></div>"
-                   for fact in facts)
+    rows = "".join(f"<div><dt>{escaped(fact.name)}</dt><dd>{escaped(fact.value)}<small>{escaped(fact.detail)}</small></dd></div>" for fact in facts)
     return f'<dl class="facts">{rows}</dl>'
 
 
@@ -59,9 +58,11 @@ def _hash_of(text: str) -> str:
 
 
 def _icon(verdict: str) -> str:
-    image = (f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 32 32"><circle cx="16" cy="16" r="16" '
-             f'fill="{COLORS.get(verdict, "#8a6100")}"/><text x="16" y="24" font-size="22" text-anchor="middle" fill="#fff">'
-             f'{SIGNS.get(verdict, "·")}</text></svg>')
+    image = (
+        f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 32 32"><circle cx="16" cy="16" r="16" '
+        f'fill="{COLORS.get(verdict, "#8a6100")}"/><text x="16" y="24" font-size="22" text-anchor="middle" fill="#fff">'
+        f"{SIGNS.get(verdict, '·')}</text></svg>"
+    )
     return "data:image/svg+xml;base64," + base64.b64encode(image.encode()).decode()
 
 
@@ -69,9 +70,15 @@ def write_page(path: str, title: str, verdict: str, body: str, scripts: Sequence
     """`body` is markup. `scripts` are files of the folder `page`; they find `data` in the element "result"."""
     style = (PARTS / "report.css").read_text("utf-8")
     script = "".join((PARTS / name).read_text("utf-8") for name in scripts)
-    elements = (f'<script type="application/json" id="result">{embedded(data)}</script>\n<script>{script}</script>\n'
-                if scripts else "")
-    page = PAGE.format(title=escaped(title), body=body, scripts=elements, style=style, style_hash=_hash_of(style),
-                       script_hash=f"'{_hash_of(script)}'" if scripts else "'none'", icon=_icon(verdict))
+    elements = f'<script type="application/json" id="result">{embedded(data)}</script>\n<script>{script}</script>\n' if scripts else ""
+    page = PAGE.format(
+        title=escaped(title),
+        body=body,
+        scripts=elements,
+        style=style,
+        style_hash=_hash_of(style),
+        script_hash=f"'{_hash_of(script)}'" if scripts else "'none'",
+        icon=_icon(verdict),
+    )
     with open(path, "w", encoding="utf-8", newline="\n") as file:
         file.write(page)

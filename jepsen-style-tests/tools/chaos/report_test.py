@@ -70,6 +70,7 @@ class TextTest(unittest.TestCase):
             if isinstance(value, list):
                 return [spoilt(part) for part in value]
             return EVIL if isinstance(value, str) else value
+
         clean, page = page_of(report_sample.violated(20)), page_of(spoilt(report_sample.violated(20)))
         self.assertEqual([name for name, _ in page.elements], [name for name, _ in clean.elements])
         self.assertEqual(page.result()["verdicts"][0]["operations"][0]["text"], EVIL)
@@ -114,8 +115,11 @@ class DataTest(unittest.TestCase):
                 path = os.path.join(directory, "result.json")
                 with open(path, "w", encoding="utf-8") as file:
                     file.write(text)
-                ended = subprocess.run([sys.executable, os.path.join(os.path.dirname(os.path.abspath(__file__)), "report.py"), path,
-                                        "-o", os.path.join(directory, "report.html")], capture_output=True, text=True)
+                ended = subprocess.run(
+                    [sys.executable, os.path.join(os.path.dirname(os.path.abspath(__file__)), "report.py"), path, "-o", os.path.join(directory, "report.html")],
+                    capture_output=True,
+                    text=True,
+                )
                 self.assertEqual(ended.returncode, 2, ended.stderr)
                 self.assertRegex(ended.stderr, f"^report: {re.escape(path)}.*{message}")
                 self.assertEqual(os.listdir(directory), ["result.json"])
@@ -128,13 +132,14 @@ class HeadlineTest(unittest.TestCase):
     def test_says_how_it_went(self):
         self.assertEqual(self.headline_of(), "No violation found in 3 checks, under 1 fault")
         self.assertEqual(self.headline_of(faults=[]), "No violation found in 3 checks, without faults")
-        self.assertEqual(self.headline_of(verdict="INVALID", faults=[]),
-                         "No violation found, but no fault was injected, so the run proves little")
+        self.assertEqual(self.headline_of(verdict="INVALID", faults=[]), "No violation found, but no fault was injected, so the run proves little")
         self.assertEqual(self.headline_of(verdicts=[], properties=[]), "Nothing was checked")
 
     def test_counts_only_faults_with_an_effect(self) -> None:
-        faults = [{"from_s": 1, "kind": kind, "members": ["a"], "reached": reached}
-                  for kind, reached in (("kill", []), ("kill-program-parent", []), ("cut-program", ["a"]))]
+        faults = [
+            {"from_s": 1, "kind": kind, "members": ["a"], "reached": reached}
+            for kind, reached in (("kill", []), ("kill-program-parent", []), ("cut-program", ["a"]))
+        ]
         self.assertIn("under 2 faults (1 more without effect)", self.headline_of(faults=faults))
         self.assertIn("no fault had an effect", self.headline_of(verdict="INVALID", faults=faults[1:2]))
         service = report_sample.service() | {"faults": faults}
@@ -148,15 +153,19 @@ class HeadlineTest(unittest.TestCase):
     def test_names_violations_before_doubts(self):
         def judged(*verdicts: str) -> list[dict[str, Any]]:
             return [{"workload": f"w{number}", "checker": "c", "verdict": verdict} for number, verdict in enumerate(verdicts)]
+
         self.assertEqual(self.headline_of(verdicts=judged("PASS", "FAIL", "UNKNOWN")), "1 violation found in 4 checks: w1 (c)")
-        self.assertEqual(self.headline_of(verdicts=judged(*["FAIL"] * 5)),
-                         "5 violations found in 6 checks: w0 (c), w1 (c), w2 (c) and 2 more")
-        self.assertEqual(self.headline_of(verdict="INVALID", verdicts=judged("UNKNOWN", "INVALID", "INVALID")),
-                         "No violation found, but 1 check could not be decided: w0 (c); 2 checks had too little data: w1 (c) and w2 (c)")
+        self.assertEqual(self.headline_of(verdicts=judged(*["FAIL"] * 5)), "5 violations found in 6 checks: w0 (c), w1 (c), w2 (c) and 2 more")
+        self.assertEqual(
+            self.headline_of(verdict="INVALID", verdicts=judged("UNKNOWN", "INVALID", "INVALID")),
+            "No violation found, but 1 check could not be decided: w0 (c); 2 checks had too little data: w1 (c) and w2 (c)",
+        )
 
     def test_counts_the_seconds_in_which_nothing_was_acknowledged(self):
-        rows = [{"at_s": at_s, "workload": workload, "ok": ok} for workload, at_s, ok in (
-            ("a", 1.0, 50), ("b", 1.01, 0), ("a", 2.02, 0), ("b", 1.99, 0), ("a", 3.0, 0), ("b", 3.0, 1))]
+        rows = [
+            {"at_s": at_s, "workload": workload, "ok": ok}
+            for workload, at_s, ok in (("a", 1.0, 50), ("b", 1.01, 0), ("a", 2.02, 0), ("b", 1.99, 0), ("a", 3.0, 0), ("b", 3.0, 1))
+        ]
         result = read_result({"format": 1, "clients": rows})
         self.assertIn(("without service", "1 s"), [(fact.name, fact.value) for fact in facts(result)])
 
@@ -206,8 +215,9 @@ class FiguresTest(unittest.TestCase):
 
     def test_a_service_without_workloads_has_only_its_own_figures(self):
         found = self.facts_of(**report_sample.service() | {"leaders": []})
-        self.assertEqual(found, {"checks passed": "0 of 2", "service copies": "3", "leader changes": "2", "service writes": "360",
-                                 "faults": "3", "duration": "60 s"})
+        self.assertEqual(
+            found, {"checks passed": "0 of 2", "service copies": "3", "leader changes": "2", "service writes": "360", "faults": "3", "duration": "60 s"}
+        )
 
     def test_the_page_gets_the_times_of_overload(self):
         shown = page_of({"format": 1, "seconds": 5, "cpu_waits": [[0, 7], [1, 7], [2, 8], [3, 9], [4, 9], [6, 11], [7, 12]]}).result()
@@ -225,8 +235,9 @@ class SummaryTest(unittest.TestCase):
 
     def test_shows_leaders_without_tokens(self) -> None:
         result = report_sample.service()
-        result["service"]["terms"] = [{"key": "db", "copy": copy, "token": None, "writes": 0, "from_s": at_s, "to_s": at_s + 1}
-                                      for at_s, copy in ((1, "db-1"), (3, "db-1"), (5, "db-2"))]
+        result["service"]["terms"] = [
+            {"key": "db", "copy": copy, "token": None, "writes": 0, "from_s": at_s, "to_s": at_s + 1} for at_s, copy in ((1, "db-1"), (3, "db-1"), (5, "db-2"))
+        ]
         self.assertIn("5.000 s  db-2 led until 6.000 s", "\n".join(summary(result)))
         self.assertIn(("1", "of the service"), [(fact.value, fact.detail) for fact in facts(read_result(result))])
 
@@ -237,8 +248,10 @@ class SummaryTest(unittest.TestCase):
         self.assertTrue(all(line.isprintable() for line in summary(result)))
 
     def test_ends_with_what_was_missing(self):
-        self.assertEqual(summary(report_sample.service())[-4:-2],
-                         ["These checks could not be decided:", "UNKNOWN  no lost update: worker/count: worker/count was never written"])
+        self.assertEqual(
+            summary(report_sample.service())[-4:-2],
+            ["These checks could not be decided:", "UNKNOWN  no lost update: worker/count: worker/count was never written"],
+        )
 
 
 class IndexTest(unittest.TestCase):
@@ -250,10 +263,12 @@ class IndexTest(unittest.TestCase):
                 return Page(file.read())
 
     def test_links_to_each_report_the_worst_first(self):
-        page = self.index_of([("1/report.html", report_sample.passed(20)), ("javascript:alert(1)", report_sample.passed(20)),
-                              ("<b>.html", report_sample.violated(20))])
-        self.assertEqual([attributes["href"] for name, attributes in page.elements if name == "a"],
-                         ["%3Cb%3E.html", "1/report.html", "javascript%3Aalert%281%29"])
+        page = self.index_of(
+            [("1/report.html", report_sample.passed(20)), ("javascript:alert(1)", report_sample.passed(20)), ("<b>.html", report_sample.violated(20))]
+        )
+        self.assertEqual(
+            [attributes["href"] for name, attributes in page.elements if name == "a"], ["%3Cb%3E.html", "1/report.html", "javascript%3Aalert%281%29"]
+        )
         self.assertIn("1 of 3 runs found a violation", "".join(page.texts))
 
     def test_names_the_run_that_cannot_be_read(self):

@@ -106,17 +106,31 @@ class Run:
             version = self._target.version()
             scenario = self._plan.scenario or Scenario("", "", (), (), {})
             if self._plan.workloads:
-                self._load = stack.enter_context(Load(self._plan.clients, self._target.endpoints, self._plan.workloads, self._plan.seed,
-                                                      self._plan.rate, self._recoveries, self._history.next_load(), self._target.zookeeper))
+                self._load = stack.enter_context(
+                    Load(
+                        self._plan.clients,
+                        self._target.endpoints,
+                        self._plan.workloads,
+                        self._plan.seed,
+                        self._plan.rate,
+                        self._recoveries,
+                        self._history.next_load(),
+                        self._target.zookeeper,
+                    )
+                )
             self._began = time.monotonic()
             stack.enter_context(self._overload.recording(self._clock))
             if self._load is not None:
                 self._load.began = self._began
             self._leaders = stack.enter_context(LeaderWatch(self._target.addresses, self._clock))
-            self._service = stack.enter_context(contextlib.closing(Service(
-                scenario.programs, scenario.properties, self._target, self._plan.members, self._clock, self._wait, scenario.lease_max_s)))
-            self._nemesis = Nemesis(self._schedule, self._target.faults, self._target.members, self._service.copies,
-                                    self._clock, self._leaders.now, self, self._plan.versions)
+            self._service = stack.enter_context(
+                contextlib.closing(
+                    Service(scenario.programs, scenario.properties, self._target, self._plan.members, self._clock, self._wait, scenario.lease_max_s)
+                )
+            )
+            self._nemesis = Nemesis(
+                self._schedule, self._target.faults, self._target.members, self._service.copies, self._clock, self._leaders.now, self, self._plan.versions
+            )
             self._nemesis.service = self._service
             self._service.wait_until_up(self._display.line)
             self._nemesis.postpone(self._clock())
@@ -134,18 +148,33 @@ class Run:
         verdict = worst([one["verdict"] for one in (*verdicts, *properties)])
         judged = {one["workload"] for one in verdicts}
         # A run cannot pass if a workload has no verdict, if none of its faults had an effect, or if it stopped early.
-        self._history.is_conclusive = not (judged < set(self._plan.workloads) or self._stopped_s is not None
-                                           or bool(self._schedule.faults) > any(had_effect(fault, bool(verdicts)) for fault in self._nemesis.records))
+        self._history.is_conclusive = not (
+            judged < set(self._plan.workloads)
+            or self._stopped_s is not None
+            or bool(self._schedule.faults) > any(had_effect(fault, bool(verdicts)) for fault in self._nemesis.records)
+        )
         if verdict == "PASS" and not self._history.is_conclusive:
             verdict = "INVALID"
         length = text_of(self._schedule.seconds) + ("" if self._stopped_s is None else f", stopped after {self._stopped_s:.0f} s")
         return {
-            "format": 1, "title": f"{self._plan.title}, {length}", "began": began.strftime("%Y-%m-%dT%H:%M:%SZ"), "seconds": round(seconds, 3),
-            "seed": self._plan.seed, "command": "",
+            "format": 1,
+            "title": f"{self._plan.title}, {length}",
+            "began": began.strftime("%Y-%m-%dT%H:%M:%SZ"),
+            "seconds": round(seconds, 3),
+            "seed": self._plan.seed,
+            "command": "",
             "server": {"kind": self._plan.server.kind if self._plan.server else "running", "version": version},
-            "members": list(self._target.addresses), "verdict": verdict, "clients": self._load.seconds if self._load is not None else [], "leaders": leaders,
-            "faults": self._nemesis.records, "recoveries": self._recoveries.records(), "verdicts": verdicts,
-            "properties": properties, "reduced": None, "cpu_waits": self._overload.samples, "service": self._service.summary,
+            "members": list(self._target.addresses),
+            "verdict": verdict,
+            "clients": self._load.seconds if self._load is not None else [],
+            "leaders": leaders,
+            "faults": self._nemesis.records,
+            "recoveries": self._recoveries.records(),
+            "verdicts": verdicts,
+            "properties": properties,
+            "reduced": None,
+            "cpu_waits": self._overload.samples,
+            "service": self._service.summary,
         }
 
     # ---- What the nemesis tells. ----
@@ -202,8 +231,9 @@ class Run:
         now = self._clock()
         if not self._plan.fail_fast or now < self._next_check_s:
             return False
-        failed = ENDS if self._ended else self._service.violation(
-            self._nemesis.records, lambda verdict: str(self._overload.applied(verdict)["verdict"]) == "FAIL")
+        failed = (
+            ENDS if self._ended else self._service.violation(self._nemesis.records, lambda verdict: str(self._overload.applied(verdict)["verdict"]) == "FAIL")
+        )
         self._next_check_s = now + max(CHECK_EVERY_S, (self._clock() - now) / CHECK_SHARE_MAX)
         if failed is not None:
             self._stopped_s = now
@@ -216,8 +246,9 @@ class Run:
             return
         is_settled = self._service.settling(self._overload.extends_wait)
         latest_s = healed_s + self._plan.rest_s - 1.0 + LOOK_EVERY_S
-        while ((self._recoveries.waits and (self._clock() < latest_s or self._overload.extends_wait(healed_s, self._clock())))
-               or not (self._stopped_s is not None or is_settled())):
+        while (self._recoveries.waits and (self._clock() < latest_s or self._overload.extends_wait(healed_s, self._clock()))) or not (
+            self._stopped_s is not None or is_settled()
+        ):
             self._wait(0.05)
 
     def _judge_load(self) -> list[dict[str, Any]]:
@@ -238,7 +269,7 @@ class Run:
     def _show_second(self) -> None:
         """What came since the last time."""
         seconds = self._load.seconds if self._load is not None else []
-        new, self._shown = seconds[self._shown:], len(seconds)
+        new, self._shown = seconds[self._shown :], len(seconds)
         said = [f"leader {self._leaders.latest() or 'none'}"]
         if new:
             said = [f"{sum(second['ok'] for second in new):6,} answered", f"p99 {max(second['p99_us'] for second in new) / 1000:.1f} ms", *said]
@@ -258,8 +289,15 @@ class Run:
         if self._healed_s is not None and self._plan.workloads:
             found.append(self._recoveries.property())
         if self._target.members:
-            found.append({"name": ENDS, "verdict": "FAIL" if self._ended else "PASS",
-                          "explanation": "\n".join(self._ended.values()), "checked": len(self._target.members), "unit": "members"})
+            found.append(
+                {
+                    "name": ENDS,
+                    "verdict": "FAIL" if self._ended else "PASS",
+                    "explanation": "\n".join(self._ended.values()),
+                    "checked": len(self._target.members),
+                    "unit": "members",
+                }
+            )
         of_service = self._service.judge(self._nemesis.records)
         self._history.add_service(self._service.evidence, len(found))
         return found + of_service

@@ -111,13 +111,20 @@ class RunTest(unittest.TestCase):
             self.run_with("gone")
 
 
-
 class LoopbackTest(unittest.TestCase):
     """Of the check alone, which never connects to anything nor looks a name up."""
 
     def test_load_stays_on_this_machine(self):
-        for address in ("192.0.2.1:2379", "name.invalid:2379", "127.name.invalid:2379", "localhost.invalid:2379", "127.0.0.1", "[::2]:2379",
-                        "127.0.0.1@192.0.2.1:2379", ""):
+        for address in (
+            "192.0.2.1:2379",
+            "name.invalid:2379",
+            "127.name.invalid:2379",
+            "localhost.invalid:2379",
+            "127.0.0.1",
+            "[::2]:2379",
+            "127.0.0.1@192.0.2.1:2379",
+            "",
+        ):
             with self.subTest(address), self.assertRaisesRegex(Refused, "not on this machine"):
                 loopback_address(address, "endpoint")
         taken = [loopback_address(address, "endpoint") for address in ("127.0.0.1:2379", "localhost:1", "[::1]:2379", "127.1.2.3:4")]

@@ -54,8 +54,11 @@ def _count_unanswered(writes: Sequence[Write], evidence: Evidence) -> int:
 
 def _came_back(copy: str, replaced_s: float, last_write_s: float, evidence: Evidence) -> bool:
     """Returns whether one process of the copy was silenced when it was replaced, and outlived that fault."""
-    return any(life.from_s <= from_s <= replaced_s <= to_s < last_write_s and to_s <= life.to_s
-               for from_s, to_s in evidence.faults_of(DEPOSING, [copy]) for life in evidence.lives.get(copy, ()))
+    return any(
+        life.from_s <= from_s <= replaced_s <= to_s < last_write_s and to_s <= life.to_s
+        for from_s, to_s in evidence.faults_of(DEPOSING, [copy])
+        for life in evidence.lives.get(copy, ())
+    )
 
 
 @dataclasses.dataclass(frozen=True)
@@ -77,9 +80,15 @@ class OneLeader:
         for (last, old), (write, new) in itertools.pairwise(tokens):
             if new < old:
                 copies = [leaders[token] for token in (new, old) if token in leaders]
-                return Outcome("FAIL", f"{leaders.get(new, 'an old leader')} wrote after it was replaced: token {new} came after token {old}",
-                               len(tokens), "writes", write.at_s, copies,
-                               [_shown(self.key, last, leaders.get(old)), _shown(self.key, write, leaders.get(new))])
+                return Outcome(
+                    "FAIL",
+                    f"{leaders.get(new, 'an old leader')} wrote after it was replaced: token {new} came after token {old}",
+                    len(tokens),
+                    "writes",
+                    write.at_s,
+                    copies,
+                    [_shown(self.key, last, leaders.get(old)), _shown(self.key, write, leaders.get(new))],
+                )
             if new > old:
                 hand_overs += 1
                 deposed += old in leaders and _came_back(leaders[old], write.at_s, tokens[-1][0].at_s, evidence)
@@ -87,20 +96,26 @@ class OneLeader:
             return shared
         missing = _unreadable(self.token, writes, evidence)
         if not missing and not deposed:
-            missing = (f"{hand_overs} hand-overs, but no leader came back after it was replaced; "
-                       "that takes pause-program or cut-program on the leading copy, for longer than its lease, and another copy"
-                       + evidence.missed_hint(SILENCING))
+            missing = (
+                f"{hand_overs} hand-overs, but no leader came back after it was replaced; "
+                "that takes pause-program or cut-program on the leading copy, for longer than its lease, and another copy" + evidence.missed_hint(SILENCING)
+            )
             if hand_overs and not leaders:
                 missing = "the leading copy could not be identified; put {name} into the values of the key, or aim a fault at leading-copy"
-        return Outcome("UNKNOWN" if missing else "PASS", missing or f"{hand_overs} hand-overs, {deposed} from a leader that came back",
-                       len(tokens), "writes")
+        return Outcome("UNKNOWN" if missing else "PASS", missing or f"{hand_overs} hand-overs, {deposed} from a leader that came back", len(tokens), "writes")
 
     def _shared_token(self, tokens: Sequence[tuple[Write, int]]) -> Outcome | None:
         signed = [(write, token, match[1]) for write, token in tokens if (match := re.search(self.writer, write.value or ""))]
         for (last, old, first), (write, new, second) in itertools.pairwise(signed):
             if old == new and first != second:
-                return Outcome("FAIL", shortened(f"{first} and {second} wrote with the same token {new}"), len(tokens), "writes", write.at_s,
-                               events=[_shown(self.key, last), _shown(self.key, write)])
+                return Outcome(
+                    "FAIL",
+                    shortened(f"{first} and {second} wrote with the same token {new}"),
+                    len(tokens),
+                    "writes",
+                    write.at_s,
+                    events=[_shown(self.key, last), _shown(self.key, write)],
+                )
         unsigned = len(tokens) - len(signed)
         return Outcome("UNKNOWN", f"the pattern {self.writer} finds no writer in {unsigned} values", len(tokens), "writes") if unsigned else None
 
@@ -119,8 +134,14 @@ class NoLostUpdate:
         numbers = numbered(self.number, writes)
         for (last, before), (write, number) in itertools.pairwise(numbers):
             if number != before + 1:
-                return Outcome("FAIL", f"revision {write.revision}: {number} came after {before}", len(numbers), "updates", write.at_s,
-                               events=[_shown(self.key, last), _shown(self.key, write)])
+                return Outcome(
+                    "FAIL",
+                    f"revision {write.revision}: {number} came after {before}",
+                    len(numbers),
+                    "updates",
+                    write.at_s,
+                    events=[_shown(self.key, last), _shown(self.key, write)],
+                )
         if numbers and writes[-1].value is None:
             return Outcome("FAIL", f"revision {writes[-1].revision}: the counter was deleted at {numbers[-1][1]}", len(numbers), "updates", writes[-1].at_s)
         missing = _unreadable(self.number, writes, evidence)
@@ -147,8 +168,14 @@ class AtMostOnce:
                 without_id += write.value is not None
                 continue
             if match[1] in first:
-                return Outcome("FAIL", f"request {shortened(match[1])!r} was written twice", len(first), "requests", write.at_s,
-                               events=[_shown(*first[match[1]]), _shown(key, write)])
+                return Outcome(
+                    "FAIL",
+                    f"request {shortened(match[1])!r} was written twice",
+                    len(first),
+                    "requests",
+                    write.at_s,
+                    events=[_shown(*first[match[1]]), _shown(key, write)],
+                )
             first[match[1]] = key, write
         unanswered = _count_unanswered([write for _, write in first.values()], evidence)
         if unanswered:

@@ -78,8 +78,9 @@ class Scenario:
     @property
     def uses_zookeeper(self) -> bool:
         """Whether a program asks for the ZooKeeper addresses, or a property names a node."""
-        return (any(spec.mentions(rf"{ZOOKEEPER_PLACE}|\b{ZOOKEEPER_VARIABLE}\b") for spec in self.programs)
-                or any(keys.text.startswith(TREE) for keys in map(keys_of, self.properties) if keys is not None))
+        return any(spec.mentions(rf"{ZOOKEEPER_PLACE}|\b{ZOOKEEPER_VARIABLE}\b") for spec in self.programs) or any(
+            keys.text.startswith(TREE) for keys in map(keys_of, self.properties) if keys is not None
+        )
 
     def with_env(self, assignments: Sequence[str]) -> "Scenario":
         """Returns the scenario with these variables, each "NAME=VALUE", for all its programs. Raises ScenarioError."""
@@ -90,8 +91,24 @@ class Scenario:
         return dataclasses.replace(self, programs=tuple(dataclasses.replace(spec, env={**spec.env, **env}) for spec in self.programs))
 
 
-SETTINGS = ("time", "members", "faults", "workload", "seed", "rate", "schedule", "recovery-max", "flags", "production",
-            "tls", "auth", "user", "grants", "zookeeper", "fail-fast")
+SETTINGS = (
+    "time",
+    "members",
+    "faults",
+    "workload",
+    "seed",
+    "rate",
+    "schedule",
+    "recovery-max",
+    "flags",
+    "production",
+    "tls",
+    "auth",
+    "user",
+    "grants",
+    "zookeeper",
+    "fail-fast",
+)
 
 
 def _fields(what: str, fields: Any, needed: tuple[str, ...], optional: tuple[str, ...], switches: tuple[str, ...] = ()) -> dict[str, Any]:
@@ -144,8 +161,16 @@ def _program(name: str, fields: Any, directory: str) -> ProgramSpec:
     ready = Ready(**_settings(f"{what}: ready", Ready, fields["ready"], directory)) if "ready" in fields else None
     if ready is not None and not ready.run and not ready.line:
         raise ScenarioError(f"{what}: `ready` needs `run` or `line`")
-    return ProgramSpec(name, _command(what, fields["command"], directory), copies, bool(fields.get("restart", False)), env, ready,
-                       fields.get("faults", True), fields.get("preload", False))
+    return ProgramSpec(
+        name,
+        _command(what, fields["command"], directory),
+        copies,
+        bool(fields.get("restart", False)),
+        env,
+        ready,
+        fields.get("faults", True),
+        fields.get("preload", False),
+    )
 
 
 def _pattern(what: str, pattern: Any, groups: int) -> str:
@@ -178,7 +203,7 @@ def _settings(kind: str, wanted: type[Property | Ready], fields: Any, directory:
 def _property(fields: Any, programs: set[str], directory: str) -> Property:
     if not isinstance(fields, dict) or len(fields) != 1 or next(iter(fields)) not in PROPERTIES:
         raise ScenarioError(f"invalid property {fields!r} (expected one of {', '.join(PROPERTIES)}, with its settings)")
-    (kind, settings), = fields.items()
+    ((kind, settings),) = fields.items()
     settings = _settings(kind, PROPERTIES[kind], settings, directory)
     if "program" in settings and settings["program"] not in programs:
         raise ScenarioError(f"{kind}: there is no program {settings['program']!r}")

@@ -40,8 +40,7 @@ class Fault:
         """Only what differs from the defaults."""
         fields = {field.name: getattr(self, field.name) for field in dataclasses.fields(self)}
         defaults = {"amount": 0.0, "one_way": False, "past_lease": False, "settle": False}
-        return {name: list(value) if name == "members" else value
-                for name, value in fields.items() if name not in defaults or value != defaults[name]}
+        return {name: list(value) if name == "members" else value for name, value in fields.items() if name not in defaults or value != defaults[name]}
 
     @staticmethod
     def of(fields: Any, members: Sequence[str], programs: Sequence[str]) -> "Fault":
@@ -60,9 +59,16 @@ class Fault:
         if (kind.hits == "pair" and len(names) != 2) or (kind.hits == "side" and len(names) >= len(members)):
             raise ValueError(f"{kind.name}: cannot hit {len(names)} of {len(members)} members")
         try:
-            fault = Fault(kind.name, float(fields["at_s"]), float(fields["for_s"]), tuple(names),
-                          float(fields.get("amount", kind.amounts[0])), bool(fields.get("one_way", False)),
-                          bool(fields.get("past_lease", False)), bool(fields.get("settle", False)))
+            fault = Fault(
+                kind.name,
+                float(fields["at_s"]),
+                float(fields["for_s"]),
+                tuple(names),
+                float(fields.get("amount", kind.amounts[0])),
+                bool(fields.get("one_way", False)),
+                bool(fields.get("past_lease", False)),
+                bool(fields.get("settle", False)),
+            )
         except (KeyError, TypeError, ValueError) as error:
             raise ValueError(f"{kind.name}: needs at_s and for_s, in seconds ({error!r})") from None
         if not (0 <= fault.at_s < 1e6 and 0 < fault.for_s < 1e6):
@@ -140,8 +146,16 @@ def random_rounds_s(rest_s: float) -> float:
     return RANDOM_ROUNDS * (rest_s + ROUND_S)
 
 
-def draw(seed: int, seconds: float, members: Sequence[str], kinds: Iterable[str], rest_s: float,
-         programs: Sequence[str] = (), rounds: Sequence[Sequence[Fault]] = (), targets: Mapping[str, Sequence[str]] | None = None) -> Schedule:
+def draw(
+    seed: int,
+    seconds: float,
+    members: Sequence[str],
+    kinds: Iterable[str],
+    rest_s: float,
+    programs: Sequence[str] = (),
+    rounds: Sequence[Sequence[Fault]] = (),
+    targets: Mapping[str, Sequence[str]] | None = None,
+) -> Schedule:
     """Rounds of one to three faults of these kinds, which must be possible. Each round ends with everything healed, and `rest_s` without faults follow it, in which
     service is to return. The given `rounds` come first, unless they would take up the whole time, and later one of them after every two drawn rounds.
     `targets` are the programs for the kinds that cannot hit all."""
@@ -166,8 +180,16 @@ def draw(seed: int, seconds: float, members: Sequence[str], kinds: Iterable[str]
                 break
             at = begin if number == 0 else dice.between(begin, end - SHORTEST_S / 2)
             until = dice.between(at + SHORTEST_S / 2, end) if number > 0 and kind.end is not None else end
-            faults.append(Fault(kind.name, round(at, 3), round(until - at, 3), kind.draw(dice, members, (targets or {}).get(kind.name, programs)),
-                                dice.pick(kind.amounts), kind.may_be_one_way and dice.chance(1 / 3)))
+            faults.append(
+                Fault(
+                    kind.name,
+                    round(at, 3),
+                    round(until - at, 3),
+                    kind.draw(dice, members, (targets or {}).get(kind.name, programs)),
+                    dice.pick(kind.amounts),
+                    kind.may_be_one_way and dice.chance(1 / 3),
+                )
+            )
             if kind.alone:
                 break
         begin = end + rest_s + dice.between(0, 1)

@@ -34,10 +34,17 @@ class DrawTest(unittest.TestCase):
 
     def test_a_seed_stays_the_same_schedule(self):
         # Reports name seeds: a change of this line says that old ones cannot be repeated any more.
-        self.assertEqual(json.loads(draw(7, 16, MEMBERS, ["kill", "partition"], REST_S).to_text()), {"seconds": 16, "faults": [
-            {"kind": "partition", "at_s": 1.0, "for_s": 2.0, "members": ["leader"]},
-            {"kind": "kill", "at_s": 6.037, "for_s": 2.0, "members": ["leader"]},
-            {"kind": "partition", "at_s": 11.864, "for_s": 1.0, "members": ["leader"], "one_way": True}]})
+        self.assertEqual(
+            json.loads(draw(7, 16, MEMBERS, ["kill", "partition"], REST_S).to_text()),
+            {
+                "seconds": 16,
+                "faults": [
+                    {"kind": "partition", "at_s": 1.0, "for_s": 2.0, "members": ["leader"]},
+                    {"kind": "kill", "at_s": 6.037, "for_s": 2.0, "members": ["leader"]},
+                    {"kind": "partition", "at_s": 11.864, "for_s": 1.0, "members": ["leader"], "one_way": True},
+                ],
+            },
+        )
 
     def test_service_gets_time_to_return(self):
         for seed in range(200):
@@ -89,8 +96,7 @@ class FileTest(unittest.TestCase):
         return str(caught.exception)
 
     def test_yaml_by_hand(self):
-        schedule = Schedule.parse("faults:\n- {kind: pause, at_s: 5, for_s: 1, members: [leader]}\n"
-                                  "- {kind: delay, at_s: 2, for_s: 1, members: [m1]}", MEMBERS)
+        schedule = Schedule.parse("faults:\n- {kind: pause, at_s: 5, for_s: 1, members: [leader]}\n- {kind: delay, at_s: 2, for_s: 1, members: [m1]}", MEMBERS)
         self.assertEqual([fault.kind for fault in schedule.faults], ["delay", "pause"])
         self.assertEqual(schedule.faults[0].amount, KINDS["delay"].amounts[0])
         self.assertEqual(schedule.seconds, 6 + LEAD_IN_S)
@@ -123,6 +129,7 @@ class ReducerTest(unittest.TestCase):
         def fails(candidate: Schedule) -> bool:
             self.left_s -= candidate.seconds
             return needs(candidate.faults)
+
         reducer = Reducer(fails, lambda run_s: run_s <= self.left_s, REST_S)
         return reducer.reduce(schedule), reducer
 
@@ -132,6 +139,7 @@ class ReducerTest(unittest.TestCase):
 
         def needs(faults) -> bool:
             return {"kill", "partition"} <= {fault.kind for fault in faults if fault.for_s >= 0.5}
+
         shortest, reducer = self.reduce(schedule, needs)
         self.assertEqual(sorted(fault.kind for fault in shortest.faults), ["kill", "partition"])
         self.assertLess(max(fault.for_s for fault in shortest.faults), 1.0)

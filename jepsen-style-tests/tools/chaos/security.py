@@ -26,10 +26,19 @@ def add_options(parser: argparse.ArgumentParser) -> None:
     group = parser.add_argument_group("TLS and users")
     group.add_argument("--tls", action="store_true", default=None, help="use mutual TLS for clients and peers, with a generated CA")
     group.add_argument("--auth", action="store_true", default=None, help="enable authentication; all clients are root unless --user is given")
-    group.add_argument("--user", metavar="NAME[:PASSWORD]", help="enable authentication and create this user; with --endpoints, authenticate "
-                       f"as this user (default password: ${PASSWORD_VARIABLE}, or a generated one)")
-    group.add_argument("--grant", dest="grants", action="append", metavar="PERMISSION:PREFIX",
-                       help="limit the user of your programs to a prefix, as in readwrite:jobs/; may be repeated")
+    group.add_argument(
+        "--user",
+        metavar="NAME[:PASSWORD]",
+        help="enable authentication and create this user; with --endpoints, authenticate "
+        f"as this user (default password: ${PASSWORD_VARIABLE}, or a generated one)",
+    )
+    group.add_argument(
+        "--grant",
+        dest="grants",
+        action="append",
+        metavar="PERMISSION:PREFIX",
+        help="limit the user of your programs to a prefix, as in readwrite:jobs/; may be repeated",
+    )
     group.add_argument("--cacert", metavar="FILE", help="with --endpoints: the CA of the members' certificates")
     group.add_argument("--cert", metavar="FILE", help="with --endpoints: the client certificate")
     group.add_argument("--key", metavar="FILE", help="with --endpoints: the client's private key")
@@ -65,8 +74,9 @@ class Security:
         if production and not (tls and auth):
             raise ValueError("--production always uses TLS and authentication: remove `tls: false` and `auth: false` from the scenario")
         folder = setting("certs-dir", None)
-        files = {name: _file(name, setting(name, None)) or _file("certs-dir", None if folder is None else os.path.join(folder, file))
-                 for name, file in FILES.items()}
+        files = {
+            name: _file(name, setting(name, None)) or _file("certs-dir", None if folder is None else os.path.join(folder, file)) for name, file in FILES.items()
+        }
         grants = _grants(setting("grants", []))
         user, password = _user(setting("user", ROOT if auth and starts_cluster else None), starts_cluster)
         if starts_cluster and any(files.values()):

@@ -5,9 +5,20 @@ from typing import Any
 from chaos.target import Refused
 
 # The tool gives each member its own value for these, or depends on the value that it gives.
-RESERVED = ("name", "data-dir", "wal-dir", "config-file", "listen-client-urls", "advertise-client-urls", "listen-peer-urls",
-            "initial-advertise-peer-urls", "initial-cluster", "initial-cluster-state", "initial-cluster-token",
-            "listen-zookeeper-urls")
+RESERVED = (
+    "name",
+    "data-dir",
+    "wal-dir",
+    "config-file",
+    "listen-client-urls",
+    "advertise-client-urls",
+    "listen-peer-urls",
+    "initial-advertise-peer-urls",
+    "initial-cluster",
+    "initial-cluster-state",
+    "initial-cluster-token",
+    "listen-zookeeper-urls",
+)
 
 
 def server_flags(given: Any) -> tuple[str, ...]:

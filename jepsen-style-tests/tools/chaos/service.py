@@ -33,8 +33,16 @@ class Service:
     """Starts the programs at once, and `close` kills them. Without programs and properties it does nothing.
     `wait` lets time pass, and calls `look_after` meanwhile."""
 
-    def __init__(self, programs: Sequence[ProgramSpec], properties: Sequence[Property], target: Target, voters: int,
-                 clock: Callable[[], float], wait: Callable[[float], None], lease_max_s: float = LEASE_MAX_S):
+    def __init__(
+        self,
+        programs: Sequence[ProgramSpec],
+        properties: Sequence[Property],
+        target: Target,
+        voters: int,
+        clock: Callable[[], float],
+        wait: Callable[[float], None],
+        lease_max_s: float = LEASE_MAX_S,
+    ):
         self.evidence: Evidence | None = None  # set by `judge`
         self.summary: dict[str, Any] | None = None  # likewise; the field `service` of the result
         self._addresses = list(target.addresses.values())
@@ -49,16 +57,23 @@ class Service:
             self._began_s = clock()
             places = stack.enter_context(contextlib.closing(Places(programs, target.environment, target.directory, relay)))
             self._filled = {word: places.filled(word) for wanted in properties if isinstance(wanted, Command) for word in wanted.run}
-            self.copies = [stack.enter_context(contextlib.closing(Machine(name, spec, places, target.environment, target.directory, clock)))
-                           for spec in programs for name in spec.names()]
+            self.copies = [
+                stack.enter_context(contextlib.closing(Machine(name, spec, places, target.environment, target.directory, clock)))
+                for spec in programs
+                for name in spec.names()
+            ]
             self._readiness = readiness.Readiness(self.copies, places, clock, wait)
             self.reach = Reach(relay, self.copies, self._has_written)
             for copy in self.copies:
                 copy.start()
-            self._leaderships = [stack.enter_context(Leadership(wanted, self._witness, self._addresses, self.copies))
-                                 for wanted in properties if isinstance(wanted, OneLeader)]
-            self._probed = {wanted.program: stack.enter_context(ProbedLeadership(wanted, self.copies, places, clock))
-                            for wanted in properties if isinstance(wanted, LeaderProbe)}
+            self._leaderships = [
+                stack.enter_context(Leadership(wanted, self._witness, self._addresses, self.copies)) for wanted in properties if isinstance(wanted, OneLeader)
+            ]
+            self._probed = {
+                wanted.program: stack.enter_context(ProbedLeadership(wanted, self.copies, places, clock))
+                for wanted in properties
+                if isinstance(wanted, LeaderProbe)
+            }
             self.aim = Aim([*self._leaderships, *self._probed.values()], self._addresses, [copy for copy in self.copies if copy.spec.faults], lease_max_s)
             self.close = stack.pop_all().close
 
@@ -105,8 +120,10 @@ class Service:
         def is_settled(wanted: Property) -> bool:
             from_s = since_s
             if isinstance(wanted, Recovers):
-                works = any(write.value is not None and write.at_s >= from_s and wanted.proves_recovery(write.at_s, healed_s)
-                            for write in self._witness.latest(wanted.key, 2))
+                works = any(
+                    write.value is not None and write.at_s >= from_s and wanted.proves_recovery(write.at_s, healed_s)
+                    for write in self._witness.latest(wanted.key, 2)
+                )
             elif isinstance(wanted, LeaderProbe):
                 from_s = max(since_s, expired_s + wanted.proof_s)
                 works = self._probed[wanted.program].has_leader_since(from_s)
@@ -125,8 +142,14 @@ class Service:
             probed = self._probed[wanted.program]
             return "" if probed.token() else f"no copy leads, and the probe gave {probed.probes[0].said}"
         if isinstance(wanted, (Agrees, Cache)):
-            return next((f"{copy.name} has printed no line that matches {wanted.line}" for copy in self.copies
-                         if copy.spec.name == wanted.program and not any(re.search(wanted.line, text) for _, text in copy.lines)), "")
+            return next(
+                (
+                    f"{copy.name} has printed no line that matches {wanted.line}"
+                    for copy in self.copies
+                    if copy.spec.name == wanted.program and not any(re.search(wanted.line, text) for _, text in copy.lines)
+                ),
+                "",
+            )
         keys = keys_of(wanted)
         return "" if keys is None or self._has_written(keys) else f"{keys.text} has not been written"
 
@@ -155,6 +178,7 @@ class Service:
             evidence = self._evidence(faults, recorded, end_s)
             found = judge_all([wanted for wanted in self._properties if not isinstance(wanted, Command)], evidence)
             return next((str(verdict["name"]) for verdict in found + self._judge_programs(evidence, lease_s, False) if fails(verdict)), None)
+
         if first(self._witness.complete(), 0.0) is None:
             return None
         # The record may only be behind the store. Asking the store can block, so it is done only now.
@@ -171,7 +195,19 @@ class Service:
         lives = {copy.name: copy.lives for copy in self.copies}
         lead_in, *calms = [(from_s, min(to_s, end_s)) for from_s, to_s in self._calms]
         return Evidence(
-            self._witness.writes(), {copy.name: copy.lines for copy in self.copies}, calms, self._environment, faults, recorded,
-            {copy.name: copy.errors for copy in self.copies}, lives, {one.wanted.key: dict(one.owners) for one in self._leaderships},
-            [copy.name for copy in self.copies if copy.is_truncated], lead_in=lead_in, startup_s=self._readiness.startup_s, voters=self._voters,
-            answers={copy: list(answers) for probed in self._probed.values() for copy, answers in probed.answers.items()}, filled=self._filled)
+            self._witness.writes(),
+            {copy.name: copy.lines for copy in self.copies},
+            calms,
+            self._environment,
+            faults,
+            recorded,
+            {copy.name: copy.errors for copy in self.copies},
+            lives,
+            {one.wanted.key: dict(one.owners) for one in self._leaderships},
+            [copy.name for copy in self.copies if copy.is_truncated],
+            lead_in=lead_in,
+            startup_s=self._readiness.startup_s,
+            voters=self._voters,
+            answers={copy: list(answers) for probed in self._probed.values() for copy, answers in probed.answers.items()},
+            filled=self._filled,
+        )

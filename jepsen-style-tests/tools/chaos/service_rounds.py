@@ -27,8 +27,9 @@ def service_rounds(seed: int, scenario: Scenario, kinds: Collection[str], member
 
     def half() -> tuple[str, ...]:
         """The other copies keep writing, so that the ones that are hit have something to miss."""
-        return tuple(name for program in programs if not readers or program.name in readers
-                     for name in sorted(dice.some(program.names(), (program.copies + 1) // 2)))
+        return tuple(
+            name for program in programs if not readers or program.name in readers for name in sorted(dice.some(program.names(), (program.copies + 1) // 2))
+        )
 
     def depose(kind: str, for_s: float = FOR_S) -> list[list[Fault]]:
         return [[Fault(kind, 0, for_s, (LEADING_COPY,) if leaders else half(), past_lease=True)] for _ in range(max(1, leaders))] if programs else []
@@ -55,10 +56,16 @@ def service_rounds(seed: int, scenario: Scenario, kinds: Collection[str], member
     ]
     # A client can use several members at once, for example one for its watch and one for its lease.
     minorities = [[Fault("partition", 0, minority_s + FAIL_OVER_S, (member,))] for member in members if minority_s]
-    machines = [[Fault(kind.name, 0, FOR_S, all_for(kind.name) if kind.name == "power-loss-program" else tuple(dice.some(all_for(kind.name), 1)),
-                       kind.amounts[-1])] for kind in KINDS.values() if kind.needs_preload and all_for(kind.name)]
+    machines = [
+        [Fault(kind.name, 0, FOR_S, all_for(kind.name) if kind.name == "power-loss-program" else tuple(dice.some(all_for(kind.name), 1)), kind.amounts[-1])]
+        for kind in KINDS.values()
+        if kind.needs_preload and all_for(kind.name)
+    ]
     # A short run must still have the rounds without which a property cannot pass.
     needs_connections = not leaders or any(isinstance(wanted, (AtMostOnce, Cache)) for wanted in scenario.properties)
     rounds = [*leases[:leaders], *connections, *minorities, *leases[leaders:]] if needs_connections else [*leases, *minorities, *connections]
-    return [[dataclasses.replace(fault, settle=True) for fault in faults] for faults in (*rounds, *machines)
-            if scenario.programs and all(fault.kind in kinds and fault.members for fault in faults)]
+    return [
+        [dataclasses.replace(fault, settle=True) for fault in faults]
+        for faults in (*rounds, *machines)
+        if scenario.programs and all(fault.kind in kinds and fault.members for fault in faults)
+    ]

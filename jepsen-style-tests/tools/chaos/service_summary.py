@@ -15,12 +15,15 @@ LINES_MIN = 5  # of each copy
 
 def _terms(wanted: OneLeader | LeaderProbe, evidence: Evidence) -> list[dict[str, Any]]:
     if isinstance(wanted, LeaderProbe):
-        return [{"key": wanted.program, "copy": copy, "token": None, "from_s": round(from_s, 3), "to_s": round(max(from_s, to_s), 3), "writes": 0}
-                for from_s, to_s, copy in wanted.terms(evidence)]
+        return [
+            {"key": wanted.program, "copy": copy, "token": None, "from_s": round(from_s, 3), "to_s": round(max(from_s, to_s), 3), "writes": 0}
+            for from_s, to_s, copy in wanted.terms(evidence)
+        ]
     terms: dict[int, dict[str, Any]] = {}
     for write, token in numbered(wanted.token, evidence.writes.get(wanted.key, ())):
-        term = terms.setdefault(token, {"key": wanted.key, "copy": evidence.leaders.get(wanted.key, {}).get(token), "token": token,
-                                        "from_s": round(write.at_s, 3), "writes": 0})
+        term = terms.setdefault(
+            token, {"key": wanted.key, "copy": evidence.leaders.get(wanted.key, {}).get(token), "token": token, "from_s": round(write.at_s, 3), "writes": 0}
+        )
         term |= {"to_s": round(write.at_s, 3), "writes": term["writes"] + 1}
     return list(terms.values())
 
@@ -48,6 +51,10 @@ def summarize(properties: Sequence[Property], evidence: Evidence, verdicts: Sequ
         "terms": [term for wanted in properties if isinstance(wanted, ELECTIONS) for term in _terms(wanted, evidence)],
         "writes": {keys.text: _writes_per_second(keys, evidence) for keys in map(keys_of, properties) if keys is not None},
         "output": _output(evidence, [verdict["at_s"] for verdict in verdicts if "at_s" in verdict]),
-        "exits": [{"at_s": round(life.to_s, 3), "copy": copy, "status": life.status}
-                  for copy, lives in evidence.lives.items() for life in lives if life.status is not None],
+        "exits": [
+            {"at_s": round(life.to_s, 3), "copy": copy, "status": life.status}
+            for copy, lives in evidence.lives.items()
+            for life in lives
+            if life.status is not None
+        ],
     }

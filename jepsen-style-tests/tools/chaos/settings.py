@@ -238,9 +238,24 @@ class Settings:
         who = f"{self.members} members of {self.server.kind}" if self.server is not None else f"the cluster at {endpoints[0]}"
         who += " and a replica, with production settings" if self.security.production else ""
         what = f"{self.scenario.title}: " if self.scenario is not None else ""
-        return Plan(what + who, self.server, tuple(endpoints), self.members, clients, tuple(workloads),
-                    self.seed, self.rate, self.recovery_max_s, self.scenario, self._arguments.keep, self.upgrade_to,
-                    security=self.security, flags=self.flags, zookeeper=self.zookeeper, fail_fast=self.fail_fast)
+        return Plan(
+            what + who,
+            self.server,
+            tuple(endpoints),
+            self.members,
+            clients,
+            tuple(workloads),
+            self.seed,
+            self.rate,
+            self.recovery_max_s,
+            self.scenario,
+            self._arguments.keep,
+            self.upgrade_to,
+            security=self.security,
+            flags=self.flags,
+            zookeeper=self.zookeeper,
+            fail_fast=self.fail_fast,
+        )
 
     def command(self, plan: Plan, schedule: Schedule | None = None) -> str:
         """Repeats the run: by its seed, or with this schedule."""

@@ -77,8 +77,7 @@ def lift_alarms(addresses: Sequence[str]) -> None:
 
 
 @contextlib.contextmanager
-def started(binary: Binary, size: int, keep: bool, flags: tuple[str, ...] = (), security: Security = NO_SECURITY,
-            zookeeper: bool = False) -> Iterator[Target]:
+def started(binary: Binary, size: int, keep: bool, flags: tuple[str, ...] = (), security: Security = NO_SECURITY, zookeeper: bool = False) -> Iterator[Target]:
     """Members of our own, all of whose links can be broken; they are gone afterwards."""
     remove_stale_variables()
     os.environ.pop(ZOOKEEPER_VARIABLE, None)  # it names another cluster, which no fault reaches
@@ -86,15 +85,24 @@ def started(binary: Binary, size: int, keep: bool, flags: tuple[str, ...] = (), 
     tls = generate_tls if security.credentials.tls else None
     flags = (*ZOOKEEPER_FLAGS, *flags) if zookeeper and not security.production else flags
     flags = security.server_flags(flags)
-    cluster = (ProductionCluster(binary, size, keep, flags, links=True, root_password=security.new_root().password) if security.production
-               else Cluster(binary, size, keep=keep, flags=flags, tls=tls, links=True, zookeeper=zookeeper))
+    cluster = (
+        ProductionCluster(binary, size, keep, flags, links=True, root_password=security.new_root().password)
+        if security.production
+        else Cluster(binary, size, keep=keep, flags=flags, tls=tls, links=True, zookeeper=zookeeper)
+    )
     with cluster:
         try:
             with _secured(cluster, security) as credentials:
                 environment = cluster.environment_of(credentials.user) if isinstance(cluster, ProductionCluster) else cluster.environment
-                yield Target({member.name: member.client_address for member in cluster.members}, cluster.client_endpoints,
-                             cluster.directory, environment | credentials.for_programs(), cluster.members, cluster.faults,
-                             cluster.zookeeper_connect_string if zookeeper else "")
+                yield Target(
+                    {member.name: member.client_address for member in cluster.members},
+                    cluster.client_endpoints,
+                    cluster.directory,
+                    environment | credentials.for_programs(),
+                    cluster.members,
+                    cluster.faults,
+                    cluster.zookeeper_connect_string if zookeeper else "",
+                )
         except BaseException as error:  # not the members' fault: the cluster would print their logs
             failure = error
     if failure is not None:
@@ -107,8 +115,7 @@ def _secured(cluster: Cluster, security: Security) -> Iterator[Credentials]:
     if (tls := cluster.members[0].client_tls) is not None:
         # A program that presented root's certificate would bypass its grants.
         client = cluster.issue_certificate(security.credentials.user) if isinstance(cluster, ProductionCluster) else tls.client
-        security = dataclasses.replace(security, credentials=dataclasses.replace(
-            security.credentials, cacert=tls.authority, cert=client.cert, key=client.key))
+        security = dataclasses.replace(security, credentials=dataclasses.replace(security.credentials, cacert=tls.authority, cert=client.cert, key=client.key))
     own = security.credentials
     if own.user:
         root, caller = security.new_root(), dataclasses.replace(own, user="")

@@ -48,8 +48,17 @@ class Trial:
     """One go of a scenario. Its cluster is the one in whose block it is. `beside` is a program whose build or installation has
     those that the scenario needs. Used by the main thread, for members must be started by one that lives on."""
 
-    def __init__(self, title: str, server: Binary, beside: str, options: argparse.Namespace, seed: int = 1, keep: bool = False,
-                 display: Display | None = None, history: History | None = None):
+    def __init__(
+        self,
+        title: str,
+        server: Binary,
+        beside: str,
+        options: argparse.Namespace,
+        seed: int = 1,
+        keep: bool = False,
+        display: Display | None = None,
+        history: History | None = None,
+    ):
         self.server = server
         self._beside = beside
         self.options = options
@@ -160,8 +169,7 @@ class Trial:
         assert self._cluster is not None and self._nemesis is not None, "a fault needs a cluster"
         names = [member if isinstance(member, str) else member.name for member in members]
         known = [member.name for member in self._cluster.members]
-        fields = {"kind": kind, "at_s": 0, "for_s": 1, "members": names, "one_way": one_way, "past_lease": past_lease,
-                  **({"amount": amount} if amount else {})}
+        fields = {"kind": kind, "at_s": 0, "for_s": 1, "members": names, "one_way": one_way, "past_lease": past_lease, **({"amount": amount} if amount else {})}
         fault = Fault.of(fields, known, [copy.name for copy in self._copies])
         reason = "a scenario has one version" if KINDS[kind].needs_version else self._cluster.why_not(KINDS[kind].needs)
         number = self._nemesis.begin(fault) if reason is None else None
@@ -177,8 +185,7 @@ class Trial:
 
     def happened_to(self, members: list[str], kind: str, text: str, from_s: float, to_s: float) -> None:
         """Notes what the scenario has broken by itself; times are those of the monotonic clock."""
-        self._faults.append({"from_s": round(from_s - self._began, 3), "to_s": round(to_s - self._began, 3), "kind": kind,
-                             "members": members, "text": text})
+        self._faults.append({"from_s": round(from_s - self._began, 3), "to_s": round(to_s - self._began, 3), "kind": kind, "members": members, "text": text})
 
     def clients_did(self, seconds: list[dict[str, Any]]) -> None:
         """Notes what clients of the scenario's own did, second by second; times as above."""
@@ -195,8 +202,14 @@ class Trial:
         assert self._cluster is not None and self._nemesis is not None, "a service needs a cluster"
         specs, wanted = parse(dict(programs), list(properties), os.getcwd())
         cluster, nemesis = self._cluster, self._nemesis
-        target = Target(dict(zip(cluster.endpoints, cluster.endpoints, strict=True)), cluster.client_endpoints, cluster.directory,
-                        cluster.environment, cluster.members, cluster.faults)
+        target = Target(
+            dict(zip(cluster.endpoints, cluster.endpoints, strict=True)),
+            cluster.client_endpoints,
+            cluster.directory,
+            cluster.environment,
+            cluster.members,
+            cluster.faults,
+        )
         with contextlib.closing(Service(specs, wanted, target, cluster.size, self.clock, self.wait)) as service:
             self._service = nemesis.service = service
             self._copies += service.copies
@@ -231,13 +244,23 @@ class Trial:
 
     # ---- Verdicts. ----
 
-    def check(self, name: str, held: bool, explanation: str = "", checked: int = 1, unit: str = "times", *,
-              latency: bool = False, at_s: float | None = None) -> bool:
+    def check(
+        self, name: str, held: bool, explanation: str = "", checked: int = 1, unit: str = "times", *, latency: bool = False, at_s: float | None = None
+    ) -> bool:
         """Records a verdict, and returns `held`. A check that covered nothing (`checked` is 0) is UNKNOWN. With `latency` the check is
         a time limit, and a miss on an overloaded machine is UNKNOWN too. `at_s` is the time of the violation, from `clock()`."""
         verdict = "FAIL" if not held else "PASS" if checked > 0 else "UNKNOWN"
-        self._checks.append({"name": name, "verdict": verdict, "explanation": explanation, "checked": checked, "unit": unit,
-                             **({"latency": True} if latency and not held else {}), **({} if at_s is None else {"at_s": at_s})})
+        self._checks.append(
+            {
+                "name": name,
+                "verdict": verdict,
+                "explanation": explanation,
+                "checked": checked,
+                "unit": unit,
+                **({"latency": True} if latency and not held else {}),
+                **({} if at_s is None else {"at_s": at_s}),
+            }
+        )
         return held
 
     def compare(self, members: Mapping[str, str]) -> None:
@@ -263,12 +286,25 @@ class Trial:
     def result(self) -> dict[str, Any]:
         """As a run has it, but for the command."""
         return {
-            "format": 1, "title": self._title, "began": self._began_at.strftime("%Y-%m-%dT%H:%M:%SZ"), "seconds": round(self.clock(), 3),
-            "seed": self.seed, "command": "", "server": {"kind": self.server.kind, "version": self._version}, "members": list(self._members),
-            "verdict": self._verdict(), "clients": self._seconds, "leaders": self._leaders,
-            "faults": sorted(self._faults, key=lambda fault: float(fault["from_s"])), "recoveries": self._returns,
-            "verdicts": self._verdicts, "properties": list(map(self._overload.applied, self._checks)), "reduced": None,
-            "cpu_waits": self._overload.samples, "service": self._service_summary, "resources": self._resources,
+            "format": 1,
+            "title": self._title,
+            "began": self._began_at.strftime("%Y-%m-%dT%H:%M:%SZ"),
+            "seconds": round(self.clock(), 3),
+            "seed": self.seed,
+            "command": "",
+            "server": {"kind": self.server.kind, "version": self._version},
+            "members": list(self._members),
+            "verdict": self._verdict(),
+            "clients": self._seconds,
+            "leaders": self._leaders,
+            "faults": sorted(self._faults, key=lambda fault: float(fault["from_s"])),
+            "recoveries": self._returns,
+            "verdicts": self._verdicts,
+            "properties": list(map(self._overload.applied, self._checks)),
+            "reduced": None,
+            "cpu_waits": self._overload.samples,
+            "service": self._service_summary,
+            "resources": self._resources,
         }
 
     def clock(self) -> float:

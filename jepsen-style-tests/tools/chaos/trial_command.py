@@ -74,8 +74,9 @@ def run_once(trial: Trial, scenario: Callable[[Trial], None]) -> dict[str, Any]:
     return trial.result()
 
 
-def run_all(title: str, scenario: Callable[[Trial], None], server: Binary, beside: str, options: argparse.Namespace,
-            command: Sequence[str], verdicts: TextIO) -> int:
+def run_all(
+    title: str, scenario: Callable[[Trial], None], server: Binary, beside: str, options: argparse.Namespace, command: Sequence[str], verdicts: TextIO
+) -> int:
     """All runs that the options ask for, with their files; returns the exit status. Verdicts are written to `verdicts`, too."""
     one = ("--runs", "1") if options.runs > 1 else ()
     saving = argparse.ArgumentParser(add_help=False, allow_abbrev=False)
@@ -94,6 +95,7 @@ def run_all(title: str, scenario: Callable[[Trial], None], server: Binary, besid
         if result["verdict"] != "PASS":
             print(f"again: {plain(result['command'])}", file=verdicts, flush=True)
         return result
+
     return output.run_all(options, options.seed, once)
 
 
@@ -110,8 +112,7 @@ def run(path: str, words: Sequence[str], parser: argparse.ArgumentParser) -> int
     return run_all(f"{title_of(path)}: {server.kind}", module.run, server, sys.argv[0], options, ["conclave-chaos", "run", *words], sys.stdout)
 
 
-def main(path: str, scenario: Callable[[Trial], None], own: AddOptions | None = None, program: Sequence[str] = (),
-         words: Sequence[str] | None = None) -> int:
+def main(path: str, scenario: Callable[[Trial], None], own: AddOptions | None = None, program: Sequence[str] = (), words: Sequence[str] | None = None) -> int:
     """A scenario that is run as a program, without conclave-chaos; returns the exit status.
 
     `program` and `words` are the two parts of the command line, if sys.argv is not."""

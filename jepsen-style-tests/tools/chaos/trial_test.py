@@ -89,12 +89,15 @@ class TrialTest(unittest.TestCase):
             with trial.cluster(), trial.load("PASS", returns_within_s=HANG_LIMIT_S):
                 with trial.fault("kill", "m1"):
                     trial.wait(0.1)
+
         result = self.result_of(scenario)
         self.assertEqual(result["verdict"], "PASS", result["properties"])
         self.assertEqual([(fault["text"], fault["members"]) for fault in result["faults"]], [("m1 killed", ["m1"])])
         self.assertIsNotNone(result["recoveries"][0]["served_s"])
-        self.assertEqual([one["name"] for one in result["properties"]],
-                         ["service returns within 60 s of the last heal", "all members hold the same", "members end only by faults"])
+        self.assertEqual(
+            [one["name"] for one in result["properties"]],
+            ["service returns within 60 s of the last heal", "all members hold the same", "members end only by faults"],
+        )
         self.assertEqual((result["members"], result["server"]["version"]), (["m0", "m1", "m2"], "9.9"))
         self.assertTrue(result["leaders"])
         self.assertLessEqual(result["clients"][0]["at_s"], result["seconds"], "times count from the start of the run")
@@ -107,6 +110,7 @@ class TrialTest(unittest.TestCase):
                         pass
                     # Not trial.wait, which would read the report.
                     wait_until(trial._load._events.qsize, HANG_LIMIT_S, "the clients to report that they are served")
+
         result = self.result_of(scenario)
         self.assertEqual(result["verdict"], "PASS", result["properties"])
         self.assertEqual([one["served_s"] is not None for one in result["recoveries"]], [True, True])
@@ -115,18 +119,21 @@ class TrialTest(unittest.TestCase):
         def scenario(trial: Trial) -> None:
             with trial.cluster(), trial.load("PASS", "FAIL"):
                 trial.check("something else holds", True)
+
         self.assertEqual(self.result_of(scenario)["verdict"], "FAIL")
 
     def test_a_fault_that_hits_nothing_is_refused(self) -> None:
         def has_no_clock(trial: Trial) -> None:
             with trial.cluster(), trial.fault("clock", "m0", amount=1):
                 pass
+
         with self.assertRaisesRegex(Refused, "no clock of m0: its clocks are its own"):
             self.result_of(has_no_clock)
 
         def is_down(trial: Trial) -> None:
             with trial.cluster(), trial.fault("kill", "m0"), trial.fault("pause", "m0"):
                 pass
+
         with self.assertRaisesRegex(Refused, "no pause of m0: down already"):
             self.result_of(is_down)
 
@@ -137,6 +144,7 @@ class TrialTest(unittest.TestCase):
                 cluster.members[1].log_tail = lambda: "panic: index out of range"
                 with trial.fault("kill", "m1"):
                     trial.wait(0.1)
+
         result = self.result_of(scenario)
         self.assertEqual((result["verdict"], result["faults"]), ("FAIL", []))
         self.assertIn("index out of range", result["properties"][-1]["explanation"])
@@ -144,6 +152,7 @@ class TrialTest(unittest.TestCase):
     def test_checks(self) -> None:
         def verdict(*checks: tuple[bool, int]) -> str:
             return str(self.result_of(lambda trial: [trial.check("it holds", held, checked=count) for held, count in checks])["verdict"])
+
         self.assertEqual(verdict((True, 1)), "PASS")
         self.assertEqual(verdict((True, 1), (False, 1)), "FAIL")
         self.assertEqual(verdict((True, 1), (True, 0)), "UNKNOWN")
@@ -153,6 +162,7 @@ class TrialTest(unittest.TestCase):
         def scenario(trial: Trial) -> None:
             trial.check("it begins well", True)
             raise TimeoutError("not within 10 s: a leader")
+
         result = self.result_of(scenario)
         self.assertEqual((result["verdict"], result["properties"][-1]["explanation"]), ("FAIL", "not within 10 s: a leader"))
 
@@ -161,21 +171,28 @@ class TrialTest(unittest.TestCase):
             now = time.monotonic()
             trial.happened_to(["m1"], "melt", "m1 melted", now + 1, now + 2)
             trial.clients_did([{"at_s": now + 3}])
+
         result = self.result_of(scenario)
         for noted_s, later_s in ((result["faults"][0]["to_s"], 2), (result["clients"][0]["at_s"], 3)):
             self.assertTrue(later_s <= noted_s <= later_s + result["seconds"] + 0.002, (noted_s, result["seconds"]))
 
     def test_programs_beside_the_cluster(self) -> None:
         lines = "while echo here; do sleep 0.05; done"
+
         def scenario(trial: Trial) -> None:
-            with trial.cluster(), trial.service({"voice": {"command": ["sh", "-c", lines]}}, [{"agrees": {"program": "voice", "line": "here", "within": "0.1s"}}]):
+            with (
+                trial.cluster(),
+                trial.service({"voice": {"command": ["sh", "-c", lines]}}, [{"agrees": {"program": "voice", "line": "here", "within": "0.1s"}}]),
+            ):
                 with trial.fault("kill-program", "voice"):
                     trial.wait(0.2)
                 (voice,), healed_s = trial._copies, trial.clock()
                 wait_until(lambda: voice.lines and voice.lines[-1][0] > healed_s, HANG_LIMIT_S, "a line of the restarted program")
+
         result = self.result_of(scenario)
-        self.assertEqual([(one["name"], one["verdict"]) for one in result["properties"][:2]],
-                         [("all copies agree: voice", "PASS"), ("programs end only by faults", "PASS")])
+        self.assertEqual(
+            [(one["name"], one["verdict"]) for one in result["properties"][:2]], [("all copies agree: voice", "PASS"), ("programs end only by faults", "PASS")]
+        )
 
     def test_a_scenario_keeps_its_own_junit_option(self) -> None:
         parser = argparse.ArgumentParser()
@@ -214,8 +231,15 @@ class CommandTest(unittest.TestCase):
             self.assertIn(f"```python\n{scenario.read()}```", page.read())
 
     def test_all_have_help_of_their_own(self) -> None:
-        for name, option in (("crash", "--all-rounds"), ("compaction", "--kills"), ("damage", "--alone"), ("disk", "--topic"),
-                             ("membership", "--rounds"), ("catchup", "--cuts"), ("failover", "--rounds")):
+        for name, option in (
+            ("crash", "--all-rounds"),
+            ("compaction", "--kills"),
+            ("damage", "--alone"),
+            ("disk", "--topic"),
+            ("membership", "--rounds"),
+            ("catchup", "--cuts"),
+            ("failover", "--rounds"),
+        ):
             with self.subTest(name):
                 status, said = self.said_by("run", "--scenario", name, "--help")
                 self.assertEqual(status, 0, said)
@@ -223,9 +247,13 @@ class CommandTest(unittest.TestCase):
 
     def test_says_what_is_wrong(self) -> None:
         with tempfile.NamedTemporaryFile("w", suffix=".py") as empty:
-            for words, reason in ((("run", "--scenario", "nope"), "no scenario 'nope'"), (("run", "--scenario", empty.name), "there is no `def run"),
-                                  (("run", "--scenario"), "expected one argument"), (("schedule", "--scenario", "crash"), "has no schedule"),
-                                  (("run", "--scenario", "crash", "--nope"), "unrecognized arguments: --nope")):
+            for words, reason in (
+                (("run", "--scenario", "nope"), "no scenario 'nope'"),
+                (("run", "--scenario", empty.name), "there is no `def run"),
+                (("run", "--scenario"), "expected one argument"),
+                (("schedule", "--scenario", "crash"), "has no schedule"),
+                (("run", "--scenario", "crash", "--nope"), "unrecognized arguments: --nope"),
+            ):
                 with self.subTest(words):
                     status, said = self.said_by(*words)
                     self.assertEqual(status, 3)

@@ -15,8 +15,14 @@ def written_at(*times_s, **more):
 
 class WholeRunTest(JudgedTest):
     def test_a_gap_fails_anywhere_without_faults(self):
-        for missing, verdict in (((), "PASS"), ((0, 1, 2, 3), "PASS"), ((5, 6, 7), "FAIL"), ((11, 12, 13), "PASS"), ((20, 21, 22), "FAIL"),
-                                 ((27, 28, 29), "FAIL")):
+        for missing, verdict in (
+            ((), "PASS"),
+            ((0, 1, 2, 3), "PASS"),
+            ((5, 6, 7), "FAIL"),
+            ((11, 12, 13), "PASS"),
+            ((20, 21, 22), "FAIL"),
+            ((27, 28, 29), "FAIL"),
+        ):
             with self.subTest(missing):
                 self.expect(verdict, "", Recovers("k", 3), written_at(*sorted({*range(30)} - {*missing}), lead_in=(4, 10), calms=[(14, 30)]))
 
@@ -51,8 +57,12 @@ class WholeRunTest(JudgedTest):
 
 class MinorityTest(JudgedTest):
     def test_only_a_fault_of_a_minority_demands_progress(self):
-        for faults, verdict in (([fault("partition", 2, 10, "m0")], "FAIL"), ([fault("kill", 2, 10, "m0", "m1")], "UNKNOWN"),
-                                ([fault("kill", 2, 10, "m0"), fault("pause", 3, 10, "m1")], "UNKNOWN"), ([fault("cut-program", 2, 10, "w-1")], "UNKNOWN")):
+        for faults, verdict in (
+            ([fault("partition", 2, 10, "m0")], "FAIL"),
+            ([fault("kill", 2, 10, "m0", "m1")], "UNKNOWN"),
+            ([fault("kill", 2, 10, "m0"), fault("pause", 3, 10, "m1")], "UNKNOWN"),
+            ([fault("cut-program", 2, 10, "w-1")], "UNKNOWN"),
+        ):
             evidence = written_at(1, 11, 12, faults=faults, calms=[(10, 13)], voters=3, lines=COPIES)
             self.expect(verdict, "minority", Recovers("k", 3, minority=True), evidence)
             self.expect("PASS", "", Recovers("k", 3), evidence)
@@ -60,18 +70,32 @@ class MinorityTest(JudgedTest):
     def test_a_cache_must_follow_changes_behind_a_partitioned_member(self):
         always, outside = range(20), [*range(5), *range(13, 20)]
         for written, seen, verdict in ((always, always, "PASS"), (always, outside, "FAIL"), (outside, outside, "UNKNOWN")):
-            self.expect(verdict, "", Cache("w", "k", within=3, minority=True), written_at(
-                *written, lines={"w": [(at_s, f'cache {{"k": "{at_s}"}}') for at_s in seen]}, calms=[(2, 5), (13, 20)], voters=3,
-                faults=[fault("disconnect-program", 0.5, 2, "w"), fault("partition", 5, 13, "m0")]))
+            self.expect(
+                verdict,
+                "",
+                Cache("w", "k", within=3, minority=True),
+                written_at(
+                    *written,
+                    lines={"w": [(at_s, f'cache {{"k": "{at_s}"}}') for at_s in seen]},
+                    calms=[(2, 5), (13, 20)],
+                    voters=3,
+                    faults=[fault("disconnect-program", 0.5, 2, "w"), fault("partition", 5, 13, "m0")],
+                ),
+            )
 
 
 class LeaderProbeTest(JudgedTest):
     def check(self, verdict, explanation, first, second, kind="cut-program", takes_s=0.1, **settings):
         """Each character is the answer in one second, and L means that the copy leads. The fault lasts from 1.5 s to 6.5 s."""
-        answers = {copy: [Answer(at_s, at_s + takes_s, sign == "L") for at_s, sign in enumerate(signs)]
-                   for copy, signs in zip(COPIES, (first, second), strict=True)}
-        return self.expect(verdict, explanation, LeaderProbe("w", ["probe"], within=3, **settings),
-                           record(lines=COPIES, answers=answers, faults=[fault(kind, 1.5, 6.5, "w-1")], calms=[(6.5, 12)]))
+        answers = {
+            copy: [Answer(at_s, at_s + takes_s, sign == "L") for at_s, sign in enumerate(signs)] for copy, signs in zip(COPIES, (first, second), strict=True)
+        }
+        return self.expect(
+            verdict,
+            explanation,
+            LeaderProbe("w", ["probe"], within=3, **settings),
+            record(lines=COPIES, answers=answers, faults=[fault(kind, 1.5, 6.5, "w-1")], calms=[(6.5, 12)]),
+        )
 
     def test_a_hand_over_under_a_fault_passes(self):
         self.check("PASS", "", "LLL.........", "....LLLLLLLL")

@@ -27,7 +27,7 @@ class _Watch:
         self._streams: dict[str, Stream] = {}
         self._writes: dict[str, list[Write]] = {}
         self._revision = 0  # all writes up to it are recorded
-        self._threads = [threading.Thread(target=self._follow, args=(address,), daemon=True) for address in addresses[:len(addresses) // 2 + 1]]
+        self._threads = [threading.Thread(target=self._follow, args=(address,), daemon=True) for address in addresses[: len(addresses) // 2 + 1]]
 
     def start(self) -> None:
         """Records the present values first. Raises NoAnswer."""
@@ -100,8 +100,7 @@ class Witness:
 
     def __init__(self, addresses: Sequence[str], wanted: Iterable[Keys], clock: Callable[[], float]):
         distinct = list(dict.fromkeys(wanted))
-        self._watches = [_Watch(addresses, keys, clock) for keys in distinct
-                         if not any(other != keys and other.covers(keys) for other in distinct)]
+        self._watches = [_Watch(addresses, keys, clock) for keys in distinct if not any(other != keys and other.covers(keys) for other in distinct)]
 
     def __enter__(self) -> "Witness":
         try:

@@ -49,24 +49,78 @@ class Authority:
         with open(self._settings, "w", encoding="utf-8") as settings:
             settings.write(SETTINGS.format(directory))
         open(os.path.join(directory, "index.txt"), "w", encoding="utf-8").close()
-        self._openssl("req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "1000",
-                      "-subj", f"/CN={name}", "-keyout", self._key, "-out", self.cert)
+        self._openssl(
+            "req",
+            "-x509",
+            "-newkey",
+            "ec",
+            "-pkeyopt",
+            "ec_paramgen_curve:P-256",
+            "-nodes",
+            "-days",
+            "1000",
+            "-subj",
+            f"/CN={name}",
+            "-keyout",
+            self._key,
+            "-out",
+            self.cert,
+        )
 
     @staticmethod
     def _openssl(*arguments: str) -> None:
         done = subprocess.run(["openssl", *arguments], stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
         assert done.returncode == 0, f"openssl {arguments[0]}: {done.stderr}"
 
-    def issue(self, name: str = "m", sans: str = "IP:127.0.0.1,DNS:localhost", usage: str = "serverAuth,clientAuth",
-              from_days: float = -1, to_days: float = 30, rsa_bits: int = 0) -> Pair:
+    def issue(
+        self,
+        name: str = "m",
+        sans: str = "IP:127.0.0.1,DNS:localhost",
+        usage: str = "serverAuth,clientAuth",
+        from_days: float = -1,
+        to_days: float = 30,
+        rsa_bits: int = 0,
+    ) -> Pair:
         """A new pair, with the common name `name` unless that is empty; with `rsa_bits` not of an elliptic curve."""
         stem = os.path.join(self.directory, f"{name or 'client'}-{next(self._numbers)}")
         kind = ["rsa:" + str(rsa_bits)] if rsa_bits else ["ec", "-pkeyopt", "ec_paramgen_curve:P-256"]
         subject = f"/CN={name}" if name else "/O=conclave"
-        self._openssl("req", "-new", "-newkey", *kind, "-nodes", "-subj", subject, "-addext", f"subjectAltName={sans}",
-                      "-addext", f"extendedKeyUsage={usage}", "-keyout", f"{stem}.key", "-out", f"{stem}.csr")
-        self._openssl("ca", "-batch", "-notext", "-config", self._settings, "-cert", self.cert, "-keyfile", self._key,
-                      "-startdate", _time(from_days), "-enddate", _time(to_days), "-in", f"{stem}.csr", "-out", f"{stem}.crt")
+        self._openssl(
+            "req",
+            "-new",
+            "-newkey",
+            *kind,
+            "-nodes",
+            "-subj",
+            subject,
+            "-addext",
+            f"subjectAltName={sans}",
+            "-addext",
+            f"extendedKeyUsage={usage}",
+            "-keyout",
+            f"{stem}.key",
+            "-out",
+            f"{stem}.csr",
+        )
+        self._openssl(
+            "ca",
+            "-batch",
+            "-notext",
+            "-config",
+            self._settings,
+            "-cert",
+            self.cert,
+            "-keyfile",
+            self._key,
+            "-startdate",
+            _time(from_days),
+            "-enddate",
+            _time(to_days),
+            "-in",
+            f"{stem}.csr",
+            "-out",
+            f"{stem}.crt",
+        )
         return Pair(f"{stem}.crt", f"{stem}.key")
 
     def revoke(self, *pairs: Pair) -> str:
@@ -98,6 +152,5 @@ class Tls:
         return [
             f"--{side}{name}={value}"
             for side in ("", "peer-")
-            for name, value in (("cert-file", self.own.cert), ("key-file", self.own.key),
-                                ("trusted-ca-file", self.authority), ("client-cert-auth", "true"))
+            for name, value in (("cert-file", self.own.cert), ("key-file", self.own.key), ("trusted-ca-file", self.authority), ("client-cert-auth", "true"))
         ]

@@ -67,8 +67,7 @@ def _cluster_of(options: argparse.Namespace) -> Cluster:
             raise Trouble(str(error)) from None
     if options.zookeeper and binary.kind != "conclave":
         raise Trouble(f"--zookeeper needs conclave as the server, not {binary.kind}")
-    return Cluster(binary, options.members, options.keep, tuple(options.flag), links=True, client_port=options.port,
-                   zookeeper=options.zookeeper)
+    return Cluster(binary, options.members, options.keep, tuple(options.flag), links=True, client_port=options.port, zookeeper=options.zookeeper)
 
 
 def _run(options: argparse.Namespace) -> int:
@@ -101,6 +100,7 @@ def _pidfd_open(pid: int) -> int:
 
 def _pass_on_signals(child: subprocess.Popen[bytes]) -> None:
     """The command decides what Ctrl-C means; who is told to end has some time for it."""
+
     def interrupt(*_: object) -> None:
         if not os.isatty(0):  # a terminal has told them both
             child.send_signal(signal.SIGINT)
@@ -108,6 +108,7 @@ def _pass_on_signals(child: subprocess.Popen[bytes]) -> None:
     def end(number: int, _: object) -> None:
         child.send_signal(number)
         signal.alarm(CHILD_ENDS_WITHIN_S)
+
     signal.signal(signal.SIGINT, interrupt)
     signal.signal(signal.SIGTERM, end)
     signal.signal(signal.SIGHUP, end)
@@ -154,8 +155,7 @@ def _start(options: argparse.Namespace) -> int:
     given += ["--keep"] if options.keep else []
     given += ["--zookeeper"] if options.zookeeper else []
     given += ["--production"] if options.production else []
-    with subprocess.Popen([sys.executable, sys.argv[0], *given], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                          start_new_session=True) as holder:
+    with subprocess.Popen([sys.executable, sys.argv[0], *given], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, start_new_session=True) as holder:
         assert holder.stdout is not None
         try:
             line = holder.stdout.readline()
@@ -249,8 +249,9 @@ def _add_cluster_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--port", type=int, default=0, help="first client port (default: free ports)")
     parser.add_argument("--flag", action="append", default=[], help="pass a flag to each server, as in --flag=--quota-backend-bytes=1000000")
     parser.add_argument("--zookeeper", action="store_true", help="also serve ZooKeeper clients, at the addresses in CONCLAVE_ZOOKEEPER")
-    parser.add_argument("--production", action="store_true",
-                        help="use --join, mutual TLS, authentication and I/O threads, and add a replica and the ZooKeeper port")
+    parser.add_argument(
+        "--production", action="store_true", help="use --join, mutual TLS, authentication and I/O threads, and add a replica and the ZooKeeper port"
+    )
     parser.add_argument("--keep", action="store_true", help="keep the data and logs, and print their directory")
 
 
@@ -272,17 +273,18 @@ def _add_fault(commands: "argparse._SubParsersAction[argparse.ArgumentParser]", 
 
 def _checked(parse: Callable[[str], object]) -> Callable[[str], object]:
     """argparse shows its own words for a ValueError."""
+
     def run(text: str) -> object:
         try:
             return parse(text)
         except ValueError as wrong:
             raise argparse.ArgumentTypeError(str(wrong)) from None
+
     return run
 
 
 def _parser() -> argparse.ArgumentParser:
-    parser = argparse.ArgumentParser(prog=NAME, description=__doc__.partition(": ")[2], epilog=EPILOG,
-                                     formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser = argparse.ArgumentParser(prog=NAME, description=__doc__.partition(": ")[2], epilog=EPILOG, formatter_class=argparse.RawDescriptionHelpFormatter)
     commands = parser.add_subparsers(required=True, metavar="COMMAND")
     run = commands.add_parser("run", help="runs a command with a temporary cluster, and exits with its status")
     run.set_defaults(act=_run)

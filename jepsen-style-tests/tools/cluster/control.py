@@ -79,10 +79,10 @@ COMMANDS = {
     "start": _about_member("restarts a member with its data", Faults.start),
     "cut": _about_link("drops all traffic between two members", Faults.cut),
     "delay": _about_link("adds latency between two members, in each direction", Faults.delay, MS),
-    "slow": _about_link("limits the bandwidth between two members, in each direction", Faults.slow,
-                        Field("bytes_per_s", int, "BYTES", parse_bytes)),
-    "lose": _about_link("simulates packet loss: delays this share of the traffic, as a TCP retransmission does", Faults.lose,
-                        Field("permille", int, "SHARE", parse_permille)),
+    "slow": _about_link("limits the bandwidth between two members, in each direction", Faults.slow, Field("bytes_per_s", int, "BYTES", parse_bytes)),
+    "lose": _about_link(
+        "simulates packet loss: delays this share of the traffic, as a TCP retransmission does", Faults.lose, Field("permille", int, "SHARE", parse_permille)
+    ),
     "cut_clients": _about_member("drops all traffic between a member and its clients", Faults.cut_clients),
     "delay_clients": _about_member("adds latency to a member's client requests and responses", Faults.delay_clients, MS),
     "reset": _about_member("resets a member's peer and client connections, once", Faults.reset),
@@ -93,8 +93,12 @@ COMMANDS = {
     "slow_disk": _about_member("adds latency to each disk sync of a member", Faults.slow_disk, MS),
     "full_disk": _about_member("makes a member's disk full", Faults.full_disk),
     "fail_disk": _about_member("makes each disk write and sync of a member fail", Faults.fail_disk),
-    "set_clock": _about_member("offsets a member's wall clock, and sets the rate of all its clocks", Faults.set_clock,
-                               Field("offset_s", float, "OFFSET", parse_seconds), Field("rate", float, "RATE", float, 1.0)),
+    "set_clock": _about_member(
+        "offsets a member's wall clock, and sets the rate of all its clocks",
+        Faults.set_clock,
+        Field("offset_s", float, "OFFSET", parse_seconds),
+        Field("rate", float, "RATE", float, 1.0),
+    ),
 }
 # Those without fields.
 OTHERS = {
@@ -191,9 +195,13 @@ class Control:
         """How the members are, who leads, and which faults of links, disks and clocks are in force."""
         leader = self._cluster.leader_now()
         members = [
-            {"name": member.name, "endpoint": endpoint, "pid": member.pid if member.is_running() else None,
-             "state": "dead" if not member.is_running() else "paused" if member.is_paused() else "running"}
-            for member, endpoint in zip(self._cluster.members, self._cluster.client_endpoints, strict=True)]
+            {
+                "name": member.name,
+                "endpoint": endpoint,
+                "pid": member.pid if member.is_running() else None,
+                "state": "dead" if not member.is_running() else "paused" if member.is_paused() else "running",
+            }
+            for member, endpoint in zip(self._cluster.members, self._cluster.client_endpoints, strict=True)
+        ]
         replica = {} if self._cluster.replica is None else {"replica": self._cluster.replica.name}
-        return {"leader": None if leader is None else leader.name, "members": members,
-                "faults": self._cluster.faults.in_force(), **replica}
+        return {"leader": None if leader is None else leader.name, "members": members, "faults": self._cluster.faults.in_force(), **replica}

@@ -128,4 +128,5 @@ class Server:
         def answer(line: str) -> None:
             with contextlib.suppress(OSError):  # who does not wait for it
                 connection.sendall(json.dumps(self._answer(line)).encode() + b"\n")
+
         self.call_when_ready(connection.fileno(), _Lines(connection.fileno(), answer, close).read)

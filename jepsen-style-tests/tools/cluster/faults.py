@@ -17,8 +17,20 @@ from cluster.waiting import HANG_LIMIT_S, wait_until
 
 ENDS_WITHIN_S = 0.5  # after an error of its disk
 
-LINK_FAULTS = ("cut", "delay", "slow", "lose", "cut_clients", "delay_clients", "reset", "lose_answers",
-               "cut_program", "disconnect_program", "lose_program_answers", "partition_program")
+LINK_FAULTS = (
+    "cut",
+    "delay",
+    "slow",
+    "lose",
+    "cut_clients",
+    "delay_clients",
+    "reset",
+    "lose_answers",
+    "cut_program",
+    "disconnect_program",
+    "lose_program_answers",
+    "partition_program",
+)
 DISK_FAULTS = ("slow_disk", "full_disk", "fail_disk")
 CLOCK_FAULTS = ("set_clock",)
 RATES = (0.1, 10.0)
@@ -228,8 +240,7 @@ class Faults:
         """The wall clock is that much ahead, or behind. All clocks run at the rate, 0.1 to 10: monotonic ones never jump."""
         if not RATES[0] <= rate <= RATES[1]:
             raise FaultRefused(f"a clock's rate is {RATES[0]:g} to {RATES[1]:g}, not {rate:g}")
-        self._preload("set_clock", member, f"the clock is {offset_s:+g} s off and runs at {rate:g}",
-                      lambda its: its.set_clock(offset_s, rate))
+        self._preload("set_clock", member, f"the clock is {offset_s:+g} s off and runs at {rate:g}", lambda its: its.set_clock(offset_s, rate))
 
     def _preload(self, fault: str, member: Member, how: str, change: Callable[[Preload], None]) -> None:
         self._must_have(fault)

@@ -27,8 +27,14 @@ class Guard:
     def __init__(self, directory: str):
         # Without this process's environment: another guard might look for it there.
         self._process = subprocess.Popen(
-            [sys.executable, "-I", "-S", __file__, directory], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-            stderr=subprocess.DEVNULL, start_new_session=True, cwd="/", env={"PATH": os.environ.get("PATH", os.defpath)})
+            [sys.executable, "-I", "-S", __file__, directory],
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.DEVNULL,
+            start_new_session=True,
+            cwd="/",
+            env={"PATH": os.environ.get("PATH", os.defpath)},
+        )
         self._process.wait()
 
     def close(self) -> None:

@@ -49,8 +49,7 @@ def why_not() -> str | None:
     """The reason why no program can be run this way here; None if it can."""
     if platform.machine() not in NUMBERS:
         return f"the system call numbers are unknown for {platform.machine()}"
-    trial = subprocess.run([*WRAPPER, "true"], stdin=subprocess.DEVNULL, capture_output=True, text=True,
-                           check=False, timeout=TRIAL_WITHIN_S)
+    trial = subprocess.run([*WRAPPER, "true"], stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False, timeout=TRIAL_WITHIN_S)
     return None if trial.returncode == 0 else f"this system does not allow intercepting system calls: {trial.stderr.strip()}"
 
 

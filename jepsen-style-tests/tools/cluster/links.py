@@ -64,8 +64,14 @@ class Links:
         self._program_faults: dict[str, collections.Counter[str]] = collections.defaultdict(collections.Counter)
         with open(log_path, "ab") as log:
             self._process = subprocess.Popen(
-                ["setpriv", "--pdeathsig", "KILL", "--", program], stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log,
-                text=True, bufsize=1, start_new_session=True)
+                ["setpriv", "--pdeathsig", "KILL", "--", program],
+                stdin=subprocess.PIPE,
+                stdout=subprocess.PIPE,
+                stderr=log,
+                text=True,
+                bufsize=1,
+                start_new_session=True,
+            )
 
     def _tell(self, command: dict[str, object]) -> dict[str, Any]:
         """Returns the answer once the relay has done it; raises OSError when it cannot."""

@@ -12,8 +12,11 @@ from cluster.member import HOST
 def addresses(environment: dict[str, str]) -> dict[str, object]:
     """Returns the fields of a response that tell a program how to connect."""
     zookeeper = {"zookeeper": environment["CONCLAVE_ZOOKEEPER"]} if "CONCLAVE_ZOOKEEPER" in environment else {}
-    return {"endpoints": environment["CONCLAVE_ENDPOINTS"].split(","),
-            "environment": {name: value for name, value in environment.items() if name != VARIABLE}, **zookeeper}
+    return {
+        "endpoints": environment["CONCLAVE_ENDPOINTS"].split(","),
+        "environment": {name: value for name, value in environment.items() if name != VARIABLE},
+        **zookeeper,
+    }
 
 
 class NamedClients:

@@ -60,9 +60,14 @@ def _restore(path: str, journal: str) -> None:
 
 def untracked_files(data_dir: str, journal: str, since_ns: int) -> list[str]:
     """Returns the relative paths of the files that were written since that time, but only by calls that the journal does not track."""
-    return sorted(str(path.relative_to(data_dir)) for path in pathlib.Path(data_dir).rglob("*")
-                  if stat.S_ISREG((found := path.lstat()).st_mode) and found.st_size > 0 and found.st_mtime_ns > since_ns
-                  and not os.path.exists(os.path.join(journal, f"content-{found.st_ino}")))
+    return sorted(
+        str(path.relative_to(data_dir))
+        for path in pathlib.Path(data_dir).rglob("*")
+        if stat.S_ISREG((found := path.lstat()).st_mode)
+        and found.st_size > 0
+        and found.st_mtime_ns > since_ns
+        and not os.path.exists(os.path.join(journal, f"content-{found.st_ino}"))
+    )
 
 
 def roll_back(data_dir: str, journal: str) -> None:

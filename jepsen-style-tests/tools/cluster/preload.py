@@ -69,7 +69,7 @@ class Preload:
 
     def check_journal(self) -> None:
         """Raises OSError if the library could not record a change in the undo journal."""
-        error, = _NUMBER.unpack(os.pread(self._file, _NUMBER.size, _JOURNAL_ERROR_AT))
+        (error,) = _NUMBER.unpack(os.pread(self._file, _NUMBER.size, _JOURNAL_ERROR_AT))
         if error != 0:
             raise OSError(f"cannot simulate a power loss: writing the undo journal {self.journal} failed: {os.strerror(error)}")
 

@@ -22,9 +22,28 @@ from cluster.waiting import HANG_LIMIT_S, wait_until
 # The caller's flags may override these.
 DEFAULTS = {"auto-compaction-retention": "1h", "config-cert-auth": "true", "io-lanes": "2"}
 # The cluster sets these flags, or cannot work with them.
-RESERVED = ("name", "data-dir", "wal-dir", "config-file", "listen-client-urls", "listen-client-http-urls", "advertise-client-urls",
-            "listen-peer-urls", "initial-advertise-peer-urls", "advertise-host", "listen-metrics-urls", "listen-zookeeper-urls",
-            "initial-cluster", "initial-cluster-state", "join", "join-insecure", "cluster-size", "bootstrap-member", "replica", "certs-dir")
+RESERVED = (
+    "name",
+    "data-dir",
+    "wal-dir",
+    "config-file",
+    "listen-client-urls",
+    "listen-client-http-urls",
+    "advertise-client-urls",
+    "listen-peer-urls",
+    "initial-advertise-peer-urls",
+    "advertise-host",
+    "listen-metrics-urls",
+    "listen-zookeeper-urls",
+    "initial-cluster",
+    "initial-cluster-state",
+    "join",
+    "join-insecure",
+    "cluster-size",
+    "bootstrap-member",
+    "replica",
+    "certs-dir",
+)
 
 
 def _usage_of(binary: Binary) -> str:
@@ -86,8 +105,17 @@ class ProductionCluster(Cluster):
 
     member_type = ProductionMember
 
-    def __init__(self, binary: Binary, voters: int = 3, keep: bool = False, flags: tuple[str, ...] = (),
-                 prepare: Callable[[Member], None] | None = None, links: bool = False, client_port: int = 0, root_password: str = ""):
+    def __init__(
+        self,
+        binary: Binary,
+        voters: int = 3,
+        keep: bool = False,
+        flags: tuple[str, ...] = (),
+        prepare: Callable[[Member], None] | None = None,
+        links: bool = False,
+        client_port: int = 0,
+        root_password: str = "",
+    ):
         check_options(binary, flags)
         super().__init__(binary, voters + 1, keep, flags, prepare=prepare, links=links, client_port=client_port, zookeeper=True)
         self.root_password = root_password or secrets.token_hex(16)
@@ -110,10 +138,17 @@ class ProductionCluster(Cluster):
         """Returns the variables for the programs of a user who has a certificate. Only root gets root's password."""
         tls = self.tls_of(user)
         password = {"CONCLAVE_ROOT_PASSWORD": self.root_password} if user == "root" else {}
-        return super().environment | password | {
-            "ETCDCTL_CACERT": tls.authority, "ETCDCTL_CERT": tls.client.cert, "ETCDCTL_KEY": tls.client.key,
-            "CONCLAVE_METRICS_URLS": ",".join(one.metrics_url for one in self._monitored),
-            "CONCLAVE_ZOOKEEPER_KEYSTORE": str(self._keystore_of(user))}
+        return (
+            super().environment
+            | password
+            | {
+                "ETCDCTL_CACERT": tls.authority,
+                "ETCDCTL_CERT": tls.client.cert,
+                "ETCDCTL_KEY": tls.client.key,
+                "CONCLAVE_METRICS_URLS": ",".join(one.metrics_url for one in self._monitored),
+                "CONCLAVE_ZOOKEEPER_KEYSTORE": str(self._keystore_of(user)),
+            }
+        )
 
     def leader_now(self) -> Member | None:
         leaders = {term: member for member in self._monitored if (term := member.term_as_leader())}
@@ -142,8 +177,9 @@ class ProductionCluster(Cluster):
     def _ctl(self, *words: str, typed: str = "") -> None:
         """Runs conclavectl without the user's settings, which describe another cluster. Raises OSError."""
         inherited = {name: value for name, value in os.environ.items() if not name.startswith(("ETCDCTL_", "CONCLAVE_"))}
-        done = subprocess.run([self._ctl_path, *words], input=typed, env=inherited | {"XDG_CONFIG_HOME": self.directory}, text=True,
-                              capture_output=True, check=False)
+        done = subprocess.run(
+            [self._ctl_path, *words], input=typed, env=inherited | {"XDG_CONFIG_HOME": self.directory}, text=True, capture_output=True, check=False
+        )
         if done.returncode != 0:
             raise OSError(f"conclavectl {' '.join(words[:2])} failed: {done.stderr.strip()}")
 
@@ -156,13 +192,19 @@ class ProductionCluster(Cluster):
         members = [self.member_type(self.binary, f"m{i}", self.directory, *pair, tls) for i, pair in enumerate(pairs)]
         # The server rejects a flag that a variable sets too, and an earlier release rejects a newer flag.
         usage = _usage_of(self.binary)
-        defaults = [f"--{name}={value}" for name, value in DEFAULTS.items()
-                    if f"--{name}" in usage and not os.environ.get(f"CONCLAVE_{name.upper().replace('-', '_')}")]
+        defaults = [
+            f"--{name}={value}" for name, value in DEFAULTS.items() if f"--{name}" in usage and not os.environ.get(f"CONCLAVE_{name.upper().replace('-', '_')}")
+        ]
         for member, port in zip(members, reserve_ports(self.size), strict=True):
             self._ports.append(port)
             member.metrics_port = port.number
-            member.cluster_flags = [*join_flags(members[:-1]), f"--certs-dir={self.certs}/member",
-                                    f"--listen-metrics-urls={member.metrics_url}", *defaults, *self._flags]
+            member.cluster_flags = [
+                *join_flags(members[:-1]),
+                f"--certs-dir={self.certs}/member",
+                f"--listen-metrics-urls={member.metrics_url}",
+                *defaults,
+                *self._flags,
+            ]
         self._monitored = members
         self.members = [*members]
         self.replica = members[-1]
@@ -175,9 +217,17 @@ class ProductionCluster(Cluster):
     def _set_root_password(self) -> bool:
         """Returns false if an election interrupted the change. Raises OSError for other errors."""
         try:
-            self._ctl("user", "passwd", "root", "--interactive=false", f"--endpoints={self.members[0].client_url}",
-                      f"--certs-dir={self.certs}/clients/root", f"--dial-timeout={HANG_LIMIT_S}s", f"--command-timeout={HANG_LIMIT_S}s",
-                      typed=f"{self.root_password}\n")
+            self._ctl(
+                "user",
+                "passwd",
+                "root",
+                "--interactive=false",
+                f"--endpoints={self.members[0].client_url}",
+                f"--certs-dir={self.certs}/clients/root",
+                f"--dial-timeout={HANG_LIMIT_S}s",
+                f"--command-timeout={HANG_LIMIT_S}s",
+                typed=f"{self.root_password}\n",
+            )
         except OSError as error:
             if any(text in str(error) for text in ("leader changed", "request timed out", "no leader")):
                 return False

@@ -3,8 +3,15 @@
 import os
 
 # A production cluster exports these, and a plain one does not replace them.
-OF_PRODUCTION = ("ETCDCTL_CACERT", "ETCDCTL_CERT", "ETCDCTL_KEY", "CONCLAVE_ROOT_PASSWORD", "CONCLAVE_METRICS_URLS", "CONCLAVE_ZOOKEEPER",
-                 "CONCLAVE_ZOOKEEPER_KEYSTORE")
+OF_PRODUCTION = (
+    "ETCDCTL_CACERT",
+    "ETCDCTL_CERT",
+    "ETCDCTL_KEY",
+    "CONCLAVE_ROOT_PASSWORD",
+    "CONCLAVE_METRICS_URLS",
+    "CONCLAVE_ZOOKEEPER",
+    "CONCLAVE_ZOOKEEPER_KEYSTORE",
+)
 # These conflict with the certificate that a production cluster exports.
 IDENTITIES = ("ETCDCTL_USER", "ETCDCTL_PASSWORD", "ETCDCTL_CERTS_DIR", "CONCLAVE_CONTEXT")
 

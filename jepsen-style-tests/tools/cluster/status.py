@@ -33,8 +33,7 @@ def status_of(member: Member, timeout_s: float = ANSWER_WITHIN_S) -> Status | No
     try:
         connection.request("POST", "/v3/maintenance/status", "{}")
         said = json.loads(connection.getresponse().read())
-        return Status(said["header"]["member_id"], said.get("leader", "0"), int(said.get("raftTerm", 0)),
-                      int(said.get("raftAppliedIndex", 0)))
+        return Status(said["header"]["member_id"], said.get("leader", "0"), int(said.get("raftTerm", 0)), int(said.get("raftAppliedIndex", 0)))
     except (OSError, http.client.HTTPException, ValueError, KeyError):
         return None
     finally:

@@ -33,8 +33,7 @@ class Flood:
 
     def wait_for(self, compared: int, refused: int) -> None:
         """Returns when there were so many."""
-        wait_until(lambda: self.compared >= compared and self.refused >= refused, HANG_LIMIT_S,
-                   f"{compared} wrong passwords compared and {refused} refused")
+        wait_until(lambda: self.compared >= compared and self.refused >= refused, HANG_LIMIT_S, f"{compared} wrong passwords compared and {refused} refused")
 
     def _try(self) -> None:
         self._caller.later("Auth.Authenticate", name="ada", password=f"wrong{next(self._guesses)}").add_done_callback(self._count)

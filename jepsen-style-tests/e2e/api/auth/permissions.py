@@ -43,6 +43,7 @@ def leader_of(cluster: Cluster) -> Member:
     def leader() -> Member | None:
         with Caller(next(filter(Member.is_running, cluster.members)), "root") as root:
             return by_id.get(root.call("Maintenance.Status").leader)
+
     return wait_until(leader, HANG_LIMIT_S, "a leader")
 
 
@@ -128,8 +129,10 @@ def client_library(program: str, cluster: Cluster) -> None:
     user = f"ada:{password_of('ada')}@"
     with Driver(program, cluster, "lead", "calls/leader", LONG_TTL, user=user) as leader:
         leader.line("leads")
-        with (Driver(program, cluster, "lead", "calls/leader", LONG_TTL, user=user) as candidate,
-              Driver(program, cluster, "increment", "calls/number", user=user) as counter):
+        with (
+            Driver(program, cluster, "lead", "calls/leader", LONG_TTL, user=user) as candidate,
+            Driver(program, cluster, "increment", "calls/number", user=user) as counter,
+        ):
             for member in cluster.members:
                 counter.progress(INCREMENTS)
                 member.kill()
@@ -141,8 +144,7 @@ def client_library(program: str, cluster: Cluster) -> None:
             assert leader.line("holds")[1] == "1", "the leadership is lost"
             leader.say("release")
             candidate.line("leads")
-    print(f"the client library signs in anew: {done} through {cluster.size} kills; the leadership "
-          "stays, and moves when it is released", flush=True)
+    print(f"the client library signs in anew: {done} through {cluster.size} kills; the leadership stays, and moves when it is released", flush=True)
     # etcd keeps no results of requests, so a write whose answer is lost may be made twice there.
     assert cluster.binary.kind != "conclave" or done["sum"] == done["increments"], "the sum is wrong"
 
@@ -160,9 +162,26 @@ def sign_in_from_elsewhere(member: Member) -> float:
     message = message_of("Auth.Authenticate", name="ada", password=password_of("ada")).SerializeToString()
     begun = time.monotonic()
     answer = subprocess.run(
-        ["curl", "-sS", "--http2-prior-knowledge", "--interface", OTHER_ADDRESS, "--data-binary", "@-", "--max-time", str(HANG_LIMIT_S),
-         "-H", "content-type: application/grpc", "-H", "te: trailers", f"{member.client_url}/etcdserverpb.Auth/Authenticate"],
-        input=struct.pack(">BI", 0, len(message)) + message, stdout=subprocess.PIPE, check=True).stdout
+        [
+            "curl",
+            "-sS",
+            "--http2-prior-knowledge",
+            "--interface",
+            OTHER_ADDRESS,
+            "--data-binary",
+            "@-",
+            "--max-time",
+            str(HANG_LIMIT_S),
+            "-H",
+            "content-type: application/grpc",
+            "-H",
+            "te: trailers",
+            f"{member.client_url}/etcdserverpb.Auth/Authenticate",
+        ],
+        input=struct.pack(">BI", 0, len(message)) + message,
+        stdout=subprocess.PIPE,
+        check=True,
+    ).stdout
     took = time.monotonic() - begun
     assert rpc.response_type("Auth.Authenticate").FromString(answer[5:]).token, "no token from the other address"
     return took
@@ -184,9 +203,12 @@ def wrong_passwords(cluster: Cluster, timing: bool) -> None:
             waits.append(sign_in_from_elsewhere(member))
             turns.append(flood.compared - before)
         busy = time_puts(member, token)
-    print(f"beside {flood.compared + flood.refused} wrong passwords, {flood.compared} of them compared: another address signed in "
-          f"within {max(waits):.2f} s, after {turns} others; puts took {statistics.median(busy):.1f} ms, {max(busy):.0f} at most "
-          f"(before: {statistics.median(quiet):.1f}, {max(quiet):.0f})", flush=True)
+    print(
+        f"beside {flood.compared + flood.refused} wrong passwords, {flood.compared} of them compared: another address signed in "
+        f"within {max(waits):.2f} s, after {turns} others; puts took {statistics.median(busy):.1f} ms, {max(busy):.0f} at most "
+        f"(before: {statistics.median(quiet):.1f}, {max(quiet):.0f})",
+        flush=True,
+    )
     # It waits for the one that is being compared, not for the sixteen behind it; the rest is how fast curl starts.
     assert not timing or min(turns) < 10, "the other address had to wait for its turn"
 
@@ -225,8 +247,7 @@ def no_password_is_written(wal: str, cluster: Cluster) -> None:
     if cluster.binary.kind == "conclave":
         for member in cluster.members:
             assert any(name.startswith(f"{member.name}/member/db") for name in hashes), "looked for in the wrong place"
-            said = subprocess.run([wal, "--entries", os.path.join(member.data_dir, "member", "wal")], check=True,
-                                  stdout=subprocess.PIPE).stdout
+            said = subprocess.run([wal, "--entries", os.path.join(member.data_dir, "member", "wal")], check=True, stdout=subprocess.PIPE).stdout
             assert said and SECRET.encode() not in said
     print(f"no password in any file; hashes are in {len(hashes)}", flush=True)
 
@@ -235,8 +256,10 @@ def signed_tokens(binary: Binary) -> None:
     """JSON Web Tokens: good at every member with the key, also after all of them were killed, until something changes."""
     with tempfile.TemporaryDirectory(prefix="conclave-test-keys-") as directory:
         private, public = (os.path.join(directory, name) for name in ("private.pem", "public.pem"))
-        for command in (["genpkey", "-algorithm", "RSA", "-pkeyopt", "rsa_keygen_bits:2048", "-out", private],
-                        ["pkey", "-in", private, "-pubout", "-out", public]):
+        for command in (
+            ["genpkey", "-algorithm", "RSA", "-pkeyopt", "rsa_keygen_bits:2048", "-out", private],
+            ["pkey", "-in", private, "-pubout", "-out", public],
+        ):
             subprocess.run(["openssl", *command], check=True, stderr=subprocess.DEVNULL)
         flag = f"--auth-token=jwt,sign-method=RS256,priv-key={private},pub-key={public},ttl=10m"
         with Cluster(binary, 3, flags=(flag,)) as cluster:

@@ -55,20 +55,20 @@ class ResetRootTest(unittest.TestCase):
         self.assertEqual(reset(member, "found-again").stdout, "Password updated\n")
         for each in cluster.members:
             self.assertEqual((accepts(each, "lost"), accepts(each, "found-again")), (False, True))
-        line, = wait_until(lambda: [line for line in audit.read_text().splitlines() if '"data-dir"' in line], HANG_LIMIT_S, "the audit line")
+        (line,) = wait_until(lambda: [line for line in audit.read_text().splitlines() if '"data-dir"' in line], HANG_LIMIT_S, "the audit line")
         self.assertLessEqual({"method": "/etcdserverpb.Auth/UserChangePassword", "outcome": "OK"}.items(), json.loads(line).items())
         self.assertEqual(list(pathlib.Path(member.data_dir).glob("member/reset-root*")), [])
         self.assertNotIn("found-again", audit.read_text() + member.log_tail())
 
     def test_member_rejects_foreign_and_stale_requests(self):
-        member, = self.cluster().members
+        (member,) = self.cluster().members
         assert_rejects(member, "for another cluster", cluster_id="1234")
         assert_rejects(member, "unknown format", version=2)
         assert_rejects(member, "other users can write it", spoil=lambda path: path.chmod(0o666))
         assert_rejects(member, "too old", spoil=lambda path: os.utime(path, (0, time.time() - 3600)))
 
     def test_command_fails_if_nothing_changed(self):
-        member, = self.cluster(root="root --no-password").members
+        (member,) = self.cluster(root="root --no-password").members
         assert_fails(reset(member, "new"), "added with --no-password")
         assert_fails(reset(member, "x" * 73), "at most 72 bytes")
         member.terminate()

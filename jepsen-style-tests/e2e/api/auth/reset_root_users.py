@@ -32,6 +32,6 @@ def main() -> None:
         return
     with Cluster(Binary.of(SERVER), prepare=run_as_nobody) as cluster:
         enable_authentication(cluster)
-        member, = cluster.members
+        (member,) = cluster.members
         assert_rejects(member, "it belongs to user 0", spoil=lambda path: path.chmod(0o644))
         assert reset(member, "new").returncode == 0 and accepts(member, "new")

@@ -204,17 +204,31 @@ class ContinuousBackupTest(unittest.TestCase):
         commands = (["list"], ["verify"], ["restore", "--timeline=latest", f"--output={self.output}"])
         for folder, mode, command in itertools.product(glob.glob(f"{self.archive}/**/", recursive=True), (0o100, 0o400), commands):
             os.chmod(folder, mode)
-            done = subprocess.run([*unprivileged, CTL, "backup", *command, self.archive], text=True, capture_output=True,
-                                  env=backup_environment(), timeout=HANG_LIMIT_S, check=False)
+            done = subprocess.run(
+                [*unprivileged, CTL, "backup", *command, self.archive],
+                text=True,
+                capture_output=True,
+                env=backup_environment(),
+                timeout=HANG_LIMIT_S,
+                check=False,
+            )
             os.chmod(folder, 0o700)
             self.assertRegex(f"{done.returncode} {done.stderr}", "^1 .*Permission denied", (folder, mode, command))
         self.member.kill()
         os.chmod(self.archive, 0)
         self.addCleanup(os.chmod, self.archive, 0o700)
-        founder = [SERVER, f"--data-dir={self.cluster.directory}/new", f"--listen-client-urls={self.member.client_url}",
-                   f"--advertise-client-urls={self.member.client_url}", f"--listen-peer-urls={self.member.peer_url}",
-                   f"--initial-advertise-peer-urls={self.member.peer_url}", f"--join={self.member.peer_url.removeprefix('http://')}",
-                   "--join-insecure", "--cluster-size=1", f"--bootstrap-from={self.archive}"]
+        founder = [
+            SERVER,
+            f"--data-dir={self.cluster.directory}/new",
+            f"--listen-client-urls={self.member.client_url}",
+            f"--advertise-client-urls={self.member.client_url}",
+            f"--listen-peer-urls={self.member.peer_url}",
+            f"--initial-advertise-peer-urls={self.member.peer_url}",
+            f"--join={self.member.peer_url.removeprefix('http://')}",
+            "--join-insecure",
+            "--cluster-size=1",
+            f"--bootstrap-from={self.archive}",
+        ]
         done = subprocess.run([*unprivileged, *founder], text=True, capture_output=True, timeout=HANG_LIMIT_S, check=False)
         self.assertRegex(done.stderr, "--bootstrap-from: .*Permission denied")
 
@@ -243,8 +257,10 @@ class ContinuousBackupTest(unittest.TestCase):
         backup(*run, status=1)
 
     def test_connects_with_a_certificate_folder(self):
-        with (ProductionCluster(Binary.of(SERVER), voters=1) as secure,
-              Agent(self.archive, secure.endpoints, f"--certs-dir={secure.certs}/clients/root") as agent):
+        with (
+            ProductionCluster(Binary.of(SERVER), voters=1) as secure,
+            Agent(self.archive, secure.endpoints, f"--certs-dir={secure.certs}/clients/root") as agent,
+        ):
             agent.wait_above("verified_timestamp_seconds")
 
     def test_waits_for_a_cluster_that_is_down(self):

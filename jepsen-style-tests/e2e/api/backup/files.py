@@ -1,6 +1,6 @@
 """Tests `conclavectl snapshot save`, `status` and `restore` with pipes, gzip, corrupt snapshots and files of other types.
 
-    python3 -m e2e backup_files
+python3 -m e2e backup_files
 """
 
 import bz2
@@ -32,8 +32,16 @@ class SnapshotTool(Tool):
     """Runs `conclavectl snapshot` with binary input and output, in a folder that is also its TMPDIR."""
 
     def snapshot(self, *arguments: str, piped: bytes = b"", stdout: int = subprocess.PIPE) -> "subprocess.CompletedProcess[bytes]":
-        return subprocess.run([self.program, "snapshot", *arguments], input=piped, stdout=stdout, stderr=subprocess.PIPE, cwd=self.folder,
-                              env=self.environment, timeout=HANG_LIMIT_S, check=False)
+        return subprocess.run(
+            [self.program, "snapshot", *arguments],
+            input=piped,
+            stdout=stdout,
+            stderr=subprocess.PIPE,
+            cwd=self.folder,
+            env=self.environment,
+            timeout=HANG_LIMIT_S,
+            check=False,
+        )
 
     def must(self, *arguments: str, piped: bytes = b"") -> bytes:
         done = self.snapshot(*arguments, piped=piped)
@@ -114,10 +122,17 @@ def corrupt_snapshots_are_rejected(tool: SnapshotTool, plain: bytes) -> None:
     packed = gzip.compress(plain)
     corrupt = flipped(plain, plain.index(b"a value to corrupt"))
     for cause, content in (
-            ("expected sha256", corrupt), ("expected sha256", gzip.compress(corrupt)), ("expected sha256", flipped(plain, -1)),
-            ("the file is truncated", plain[:8192]), ("checksum is truncated", plain[:-1]), ("just before its checksum", plain[:-32]),
-            ("other data was appended", plain + b"Snapshot saved\n"), ("gzip data is truncated", packed[:len(packed) // 2]),
-            ("gzip data is truncated", packed[:-1]), ("gzip data is corrupt", flipped(packed, -6))):
+        ("expected sha256", corrupt),
+        ("expected sha256", gzip.compress(corrupt)),
+        ("expected sha256", flipped(plain, -1)),
+        ("the file is truncated", plain[:8192]),
+        ("checksum is truncated", plain[:-1]),
+        ("just before its checksum", plain[:-32]),
+        ("other data was appended", plain + b"Snapshot saved\n"),
+        ("gzip data is truncated", packed[: len(packed) // 2]),
+        ("gzip data is truncated", packed[:-1]),
+        ("gzip data is corrupt", flipped(packed, -6)),
+    ):
         (tool.folder / "input").write_bytes(content)
         tool.must_reject(cause, "input")
         tool.must_reject(cause, "-", content)
@@ -132,10 +147,17 @@ def other_files_are_named(tool: SnapshotTool, plain: bytes) -> None:
         tar.add(tool.folder / "saved.db", "saved.db")
     empty_zstd_frame = bytes.fromhex("28b52ffd240001000099e9d851")
     for cause, content in (
-            ("it is empty", b""), ("with zstd", empty_zstd_frame), ("with xz", lzma.compress(plain[:9000])),
-            ("with bzip2", bz2.compress(plain[:9000])), ("a zip archive", zipped.getvalue()), ("a tar archive", tarred.getvalue()),
-            ("a tar archive", gzip.compress(tarred.getvalue())), ("gzip twice", gzip.compress(gzip.compress(plain))),
-            ("it is text", b"Error: context deadline exceeded\n"), ("bbolt header", bytes(8192))):
+        ("it is empty", b""),
+        ("with zstd", empty_zstd_frame),
+        ("with xz", lzma.compress(plain[:9000])),
+        ("with bzip2", bz2.compress(plain[:9000])),
+        ("a zip archive", zipped.getvalue()),
+        ("a tar archive", tarred.getvalue()),
+        ("a tar archive", gzip.compress(tarred.getvalue())),
+        ("gzip twice", gzip.compress(gzip.compress(plain))),
+        ("it is text", b"Error: context deadline exceeded\n"),
+        ("bbolt header", bytes(8192)),
+    ):
         (tool.folder / "input").write_bytes(content)
         tool.must_reject(cause, "input")
     tool.must_reject("standard input contains no snapshot of etcd or conclave: it is empty", "-")
@@ -153,6 +175,7 @@ def a_database_without_a_checksum_is_named(tool: SnapshotTool, plain: bytes) -> 
 
 def memory_does_not_grow_with_the_input(tool: SnapshotTool, plain: bytes) -> None:
     """Pads the database with free space, which has to be decompressed and hashed like the rest."""
+
     def peak_bytes(padding_mib: int) -> int:
         digest = hashlib.sha256()
         with gzip.open(tool.folder / "input", "wb", compresslevel=1) as file:
@@ -160,11 +183,11 @@ def memory_does_not_grow_with_the_input(tool: SnapshotTool, plain: bytes) -> Non
                 digest.update(part)
                 file.write(part)
             file.write(digest.digest())
-        with subprocess.Popen([tool.program, "snapshot", "status", "input"], cwd=tool.folder, env=tool.environment,
-                              stdout=subprocess.DEVNULL) as process:
+        with subprocess.Popen([tool.program, "snapshot", "status", "input"], cwd=tool.folder, env=tool.environment, stdout=subprocess.DEVNULL) as process:
             _, status, usage = os.wait4(process.pid, 0)
         assert status == 0
         return usage.ru_maxrss * 1024
+
     growth = peak_bytes(192) - peak_bytes(0)
     assert growth < 48 * MIB, f"memory grew by {growth // MIB} MiB"
 
@@ -199,9 +222,16 @@ def main() -> None:
         tool.folder.mkdir()
         tool.must("save", "saved.db")
         plain = (tool.folder / "saved.db").read_bytes()
-        for test in (every_output_gets_the_same_snapshot, a_terminal_gets_no_snapshot, every_input_gives_the_same_cluster,
-                     corrupt_snapshots_are_rejected, other_files_are_named, a_database_without_a_checksum_is_named,
-                     two_saves_do_not_share_a_file, memory_does_not_grow_with_the_input):
+        for test in (
+            every_output_gets_the_same_snapshot,
+            a_terminal_gets_no_snapshot,
+            every_input_gives_the_same_cluster,
+            corrupt_snapshots_are_rejected,
+            other_files_are_named,
+            a_database_without_a_checksum_is_named,
+            two_saves_do_not_share_a_file,
+            memory_does_not_grow_with_the_input,
+        ):
             test(tool, plain)
             print(f"ok: {test.__name__}", flush=True)
     a_frozen_member_ends_a_save()

@@ -58,13 +58,19 @@ class Workload:
     def transact_at_random(self) -> None:
         first, *others = (b"k\xff%d" % number for number in self.chance.sample(range(60), self.chance.randint(1, 6)))
         deletes = [key for key in others if key in self.states[self.revision].records and self.chance.random() < 0.4]
-        self.transact([{"key": key, "value": self.chance.randbytes(self.chance.choice((0, 10, 3000))),
-                        "lease": self.chance.choice([0, *self.live_leases])} for key in (first, *others) if key not in deletes], deletes)
+        self.transact(
+            [
+                {"key": key, "value": self.chance.randbytes(self.chance.choice((0, 10, 3000))), "lease": self.chance.choice([0, *self.live_leases])}
+                for key in (first, *others)
+                if key not in deletes
+            ],
+            deletes,
+        )
 
     def delete_more_than_a_segment(self) -> None:
         large = [b"large/%03d" % number + b"x" * 50_000 for number in range(100)]
         for start in range(0, len(large), 25):
-            self.transact([{"key": key, "value": b"", "lease": 0} for key in large[start:start + 25]], [])
+            self.transact([{"key": key, "value": b"", "lease": 0} for key in large[start : start + 25]], [])
         self._commit(self.root.call("KV.DeleteRange", key=b"large/", range_end=b"large0").header.revision, [], large)
 
     def grant_lease(self) -> None:
@@ -95,8 +101,12 @@ def record(cluster: Cluster, archive: str, chance: random.Random) -> tuple[Workl
     add_users(cluster)
 
     def agent() -> Agent:
-        return Agent(archive, [member.client_address for member in followers], "--snapshot-every=3s",
-                     environment={"ETCDCTL_USER": "root", "ETCDCTL_PASSWORD": password_of("root")})
+        return Agent(
+            archive,
+            [member.client_address for member in followers],
+            "--snapshot-every=3s",
+            environment={"ETCDCTL_USER": "root", "ETCDCTL_PASSWORD": password_of("root")},
+        )
 
     with Caller(leader, "root") as root, agent() as first, agent() as second:
         workload = Workload(root, chance)

@@ -83,8 +83,7 @@ class S3ErrorsTest(unittest.TestCase):
 
     def test_exchanges_a_web_identity_token_and_follows_its_rotation(self):
         sts, token = self.enterContext(Mock()), Path(self.directory, "token")
-        environment = {"AWS_ENDPOINT_URL": self.mock.url, "AWS_ENDPOINT_URL_STS": sts.url, "AWS_ROLE_ARN": ROLE,
-                       "AWS_WEB_IDENTITY_TOKEN_FILE": str(token)}
+        environment = {"AWS_ENDPOINT_URL": self.mock.url, "AWS_ENDPOINT_URL_STS": sts.url, "AWS_ROLE_ARN": ROLE, "AWS_WEB_IDENTITY_TOKEN_FILE": str(token)}
         self.assertIn(f"cannot read {token}", backup("list", URL, status=1, environment=environment))
         token.write_text("first.jwt\n", encoding="ascii")
         rejection = backup("list", URL, status=1, environment=environment)

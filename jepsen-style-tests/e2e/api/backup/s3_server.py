@@ -24,9 +24,24 @@ URL = "s3://bucket/prod é+1=2&(x)"
 
 def put_with_curl(settings: dict[str, str], path: str) -> bool:
     """Sends an empty PUT to each URL of curl's pattern, and returns true if all succeed."""
-    command = ["curl", "--disable", "--silent", "--fail", "--fail-early", "--request", "PUT", "--aws-sigv4", "aws:amz:us-east-1:s3",
-               "--header", "x-amz-content-sha256: UNSIGNED-PAYLOAD", "--header", "Content-Length: 0", "--config", "-",
-               f"{settings['AWS_ENDPOINT_URL']}/{path}"]
+    command = [
+        "curl",
+        "--disable",
+        "--silent",
+        "--fail",
+        "--fail-early",
+        "--request",
+        "PUT",
+        "--aws-sigv4",
+        "aws:amz:us-east-1:s3",
+        "--header",
+        "x-amz-content-sha256: UNSIGNED-PAYLOAD",
+        "--header",
+        "Content-Length: 0",
+        "--config",
+        "-",
+        f"{settings['AWS_ENDPOINT_URL']}/{path}",
+    ]
     user = f'user = "{settings["AWS_ACCESS_KEY_ID"]}:{settings["AWS_SECRET_ACCESS_KEY"]}"'
     return subprocess.run(command, input=user, text=True, capture_output=True, env=backup_environment(), check=False).returncode == 0
 
@@ -36,8 +51,15 @@ def minio(program: str, directory: str) -> Iterator[dict[str, str]]:
     """Runs the server with one bucket, and yields the variables that reach it."""
     (port,) = reserve_ports(1)
     settings = {"AWS_ENDPOINT_URL": f"http://127.0.0.1:{port.number}", "AWS_ACCESS_KEY_ID": "tester", "AWS_SECRET_ACCESS_KEY": secrets.token_hex()}
-    environment = {"PATH": os.environ["PATH"], "HOME": directory, "MINIO_ROOT_USER": "tester", "MINIO_ROOT_PASSWORD": settings["AWS_SECRET_ACCESS_KEY"],
-                   "MINIO_UPDATE": "off", "MINIO_BROWSER": "off", "MINIO_CALLHOME_ENABLE": "off"}
+    environment = {
+        "PATH": os.environ["PATH"],
+        "HOME": directory,
+        "MINIO_ROOT_USER": "tester",
+        "MINIO_ROOT_PASSWORD": settings["AWS_SECRET_ACCESS_KEY"],
+        "MINIO_UPDATE": "off",
+        "MINIO_BROWSER": "off",
+        "MINIO_CALLHOME_ENABLE": "off",
+    }
     command = ["setpriv", "--pdeathsig", "KILL", "--", program, "server", "--quiet", f"--address=127.0.0.1:{port.number}", f"{directory}/minio"]
     with subprocess.Popen(command, env=environment, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL) as server:
         try:
@@ -60,8 +82,10 @@ def main(options: argparse.Namespace) -> int:
     with Cluster(Binary.of(SERVER)) as cluster, minio(options.minio, cluster.directory) as settings:
         # These sort before the archive's objects, which are therefore on the second page.
         assert put_with_curl(settings, "bucket/prod%20%C3%A9%2B1%3D2%26%28x%29/timeline-0-other[1-1000]")
-        with (rpc.Connection(cluster.endpoints[0]) as store,
-              Agent(URL, cluster.endpoints, "--interval=1s", "--snapshot-every=2s", "--keep=1s", environment=settings) as agent):
+        with (
+            rpc.Connection(cluster.endpoints[0]) as store,
+            Agent(URL, cluster.endpoints, "--interval=1s", "--snapshot-every=2s", "--keep=1s", environment=settings) as agent,
+        ):
             agent.catch_up()
             for key, value in values.items():
                 store.call("KV.Put", key=key, value=value)

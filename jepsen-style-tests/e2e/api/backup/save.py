@@ -32,8 +32,7 @@ EARLIER = 5  # revisions that are compared
 
 def run(*command: str) -> str:
     """Standard output, with what went wrong if something has."""
-    done = subprocess.run(
-        command, text=True, capture_output=True, timeout=HANG_LIMIT_S, check=False, env={**os.environ, "ETCDCTL_API": "3"})
+    done = subprocess.run(command, text=True, capture_output=True, timeout=HANG_LIMIT_S, check=False, env={**os.environ, "ETCDCTL_API": "3"})
     return done.stdout + (f"exit status {done.returncode}: {done.stderr}" if done.returncode else "")
 
 
@@ -100,9 +99,13 @@ def add_mixed_values(member: Member) -> None:
 
 def add_users(member: Member) -> None:
     for command in (
-            ("user", "add", "root:secret of root"), ("user", "grant-role", "root", "root"),
-            ("user", "add", "ann:secret of ann"), ("role", "add", "reader"), ("user", "grant-role", "ann", "reader"),
-            ("role", "grant-permission", "reader", "read", "key1", "key2")):
+        ("user", "add", "root:secret of root"),
+        ("user", "grant-role", "root", "root"),
+        ("user", "add", "ann:secret of ann"),
+        ("role", "add", "reader"),
+        ("user", "grant-role", "ann", "reader"),
+        ("role", "grant-permission", "reader", "read", "key1", "key2"),
+    ):
         answer = etcdctl(member, *command)
         assert "exit status" not in answer, f"{command}: {answer}"
 
@@ -121,8 +124,7 @@ def everything(member: Member, revision: int) -> dict[str, object]:
     """What a member says of the store as it was at a revision. Ends with users being asked for."""
     answers: dict[str, object] = {}
     for earlier in [3, revision - MIXED_KEYS, *(revision - 120 * step for step in range(EARLIER))]:
-        answers[f"keys at {earlier}"] = without_header(
-            etcdctl(member, "get", "", "--from-key", f"--rev={earlier}", "-w", "json"))
+        answers[f"keys at {earlier}"] = without_header(etcdctl(member, "get", "", "--from-key", f"--rev={earlier}", "-w", "json"))
     leases = sorted(etcdctl(member, "lease", "list").splitlines()[1:])
     answers["leases"] = leases
     for lease in leases[:3]:
@@ -146,9 +148,14 @@ class RestoredEtcd(Cluster):
     def start(self, timeout_s: float = HANG_LIMIT_S) -> None:
         member = self.members[0]
         restored = with_file(
-            "restore", self._snapshot, f"--name={member.name}", f"--data-dir={member.data_dir}",
-            f"--initial-cluster={member.name}={member.peer_url}", f"--initial-cluster-token={TOKEN}",
-            f"--initial-advertise-peer-urls={member.peer_url}")
+            "restore",
+            self._snapshot,
+            f"--name={member.name}",
+            f"--data-dir={member.data_dir}",
+            f"--initial-cluster={member.name}={member.peer_url}",
+            f"--initial-cluster-token={TOKEN}",
+            f"--initial-advertise-peer-urls={member.peer_url}",
+        )
         assert "exit status" not in restored, restored
         super().start(timeout_s)
 

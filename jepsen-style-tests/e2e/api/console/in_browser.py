@@ -112,8 +112,7 @@ def use(binary: Binary, settings: dict[str, str]) -> int:
 def add_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--screenshots", default="", help="folder to take those of docs/guides/console.md into")
     parser.add_argument("--task", default="", help="the only one to do: a function of server/console/test/run.ts or tasks.ts")
-    parser.add_argument("--from-disk", action="store_true",
-                        help="build server/console/site and use its script and styles instead of the server's copies")
+    parser.add_argument("--from-disk", action="store_true", help="build server/console/site and use its script and styles instead of the server's copies")
 
 
 def main(options: argparse.Namespace) -> int:
@@ -124,13 +123,16 @@ def main(options: argparse.Namespace) -> int:
     chromium = find_chromium()
     if chromium is None:
         skip("chromium is not installed; run scripts/install-deps --full")
-    status = use(Binary.of(SERVER), {
-        "chromium": str(chromium),
-        "programs": BIN,
-        "screenshots": options.screenshots and os.path.abspath(options.screenshots),
-        "task": options.task,
-        "site": os.path.join(SOURCES, "site") if options.from_disk else "",
-    })
+    status = use(
+        Binary.of(SERVER),
+        {
+            "chromium": str(chromium),
+            "programs": BIN,
+            "screenshots": options.screenshots and os.path.abspath(options.screenshots),
+            "task": options.task,
+            "site": os.path.join(SOURCES, "site") if options.from_disk else "",
+        },
+    )
     if status == 0:
         print("console: people can work with it")
     return status

@@ -85,8 +85,9 @@ def read_only_pages_change_nothing(member, proxy):
 
 
 def a_url_is_no_host_name(server, folder):
-    done = subprocess.run([server, f"--data-dir={folder}/unused", "--console-hosts=http://proxy.test"],
-                          capture_output=True, text=True, timeout=HANG_LIMIT_S, check=False)
+    done = subprocess.run(
+        [server, f"--data-dir={folder}/unused", "--console-hosts=http://proxy.test"], capture_output=True, text=True, timeout=HANG_LIMIT_S, check=False
+    )
     assert done.returncode != 0 and "--console-hosts: expected a host name" in done.stderr, done
 
 
@@ -94,8 +95,7 @@ def main():
     with tempfile.TemporaryDirectory() as folder:
         a_url_is_no_host_name(SERVER, folder)
         pair = Authority(f"{folder}/ca").issue(sans="DNS:certified.test")
-        flags = ("--advertise-client-urls=http://Advertised.test:2379", "--console-hosts=proxy.test",
-                 f"--cert-file={pair.cert}", f"--key-file={pair.key}")
+        flags = ("--advertise-client-urls=http://Advertised.test:2379", "--console-hosts=proxy.test", f"--cert-file={pair.cert}", f"--key-file={pair.key}")
         with Cluster(Binary.of(SERVER), flags=flags) as cluster, nginx_before(cluster.members[0].client_url) as proxy:
             member = cluster.members[0]
             own_names_work_and_others_do_not(member, proxy)

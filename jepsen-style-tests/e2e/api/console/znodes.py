@@ -40,6 +40,7 @@ def sample_znodes(cluster: Cluster) -> Iterator[None]:
             for wire in wires:
                 with contextlib.suppress(OSError):  # the test ends one session
                     wire.send(Op.PING, xid=PING_XID)
+
     pinger = threading.Thread(target=ping)
     pinger.start()
     try:

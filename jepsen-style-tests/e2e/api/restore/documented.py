@@ -58,8 +58,11 @@ def move_leader(machine: Machine, target: Machine) -> None:
 
 
 def pages_use_the_data_directory_of_the_unit() -> None:
-    found = [(page.name, path) for page in [REPOSITORY / "README.md", *(REPOSITORY / "docs").rglob("*.md")]
-             for path in re.findall(rf"data-dir(?: |=|: )({STATE_DIR}[\w/.-]*)", page.read_text(encoding="utf-8"))]
+    found = [
+        (page.name, path)
+        for page in [REPOSITORY / "README.md", *(REPOSITORY / "docs").rglob("*.md")]
+        for path in re.findall(rf"data-dir(?: |=|: )({STATE_DIR}[\w/.-]*)", page.read_text(encoding="utf-8"))
+    ]
     assert found and all(path == DATA_DIR for _, path in found), found
 
 
@@ -145,8 +148,10 @@ def deleted_keys_are_copied_back(_: Site, machines: list[Machine]) -> None:
     machine = machines[0]
     undelete = blocks("undelete.md", "Restore deleted keys")[0]
     before = header(machine)["revision"]
-    machine.run("conclavectl backup run --to /var/backups/conclave &\ntrap 'kill $!; wait' EXIT\n"
-                "until conclavectl backup list /var/backups/conclave | grep ', verified'; do sleep 0.2; done")
+    machine.run(
+        "conclavectl backup run --to /var/backups/conclave &\ntrap 'kill $!; wait' EXIT\n"
+        "until conclavectl backup list /var/backups/conclave | grep ', verified'; do sleep 0.2; done"
+    )
     assert machine.run("conclavectl del orders/ --prefix") == "2\n"
     machine.run(undelete.replace("--rev 41", f"--rev {before}"))
     assert machine.run(ALL_ORDERS) == ORDERS
@@ -322,12 +327,23 @@ def a_cluster_is_restored_and_rejects_an_old_member(_: Site, machines: list[Mach
 
 # Each step continues with the cluster that the previous one has left.
 JOIN_STEPS = (
-    three_steps_deploy_a_secure_cluster, members_are_upgraded_one_by_one, the_scheduled_backup_replaces_old_ones,
-    deleted_keys_are_copied_back, a_certificate_resets_the_root_password, a_member_without_its_data_rejoins,
-    a_survivor_recovers_the_cluster, one_machine_restores_its_data_and_the_others_return, backups_are_restored_after_a_total_loss)
+    three_steps_deploy_a_secure_cluster,
+    members_are_upgraded_one_by_one,
+    the_scheduled_backup_replaces_old_ones,
+    deleted_keys_are_copied_back,
+    a_certificate_resets_the_root_password,
+    a_member_without_its_data_rejoins,
+    a_survivor_recovers_the_cluster,
+    one_machine_restores_its_data_and_the_others_return,
+    backups_are_restored_after_a_total_loss,
+)
 STATIC_STEPS = (
-    a_static_cluster_is_deployed, a_lost_member_is_replaced, a_survivor_forms_a_new_cluster, a_cluster_is_restored_and_rejects_an_old_member,
-    one_machine_restores_its_data_and_the_others_return)
+    a_static_cluster_is_deployed,
+    a_lost_member_is_replaced,
+    a_survivor_forms_a_new_cluster,
+    a_cluster_is_restored_and_rejects_an_old_member,
+    one_machine_restores_its_data_and_the_others_return,
+)
 
 
 def main() -> None:

@@ -1,6 +1,6 @@
 """Revisions, fencing tokens, rollouts and ZooKeeper sessions after `backup restore`, --bootstrap-from and --recover.
 
-    python3 -m e2e restore_fencing_full [unittest's arguments]
+python3 -m e2e restore_fencing_full [unittest's arguments]
 """
 
 import json
@@ -97,6 +97,7 @@ class SnapshotTest(unittest.TestCase):
             process = Started([CTL, "config", *words], self.nodes.ctl_environment())
             self.addCleanup(process.close)
             return process
+
         call(self.node, "KV.Put", key=b"config/app", value=b"1")
         call(self.node, "KV.Put", key=b"config.seen/app@silent/1", value=b'{"version": 1, "state": "applied", "layers": []}')
         path = pathlib.Path(self.nodes.directory, "app.json")
@@ -118,12 +119,27 @@ class SnapshotTest(unittest.TestCase):
             process = Started([CTL, f"--namespace={namespace}", "config", "conduct"], self.nodes.ctl_environment())
             self.addCleanup(process.close)
             return process
+
         stages = {}
         for namespace in ("", "team/"):
             base = call(self.node, "KV.Put", key=f"{namespace}config/app".encode(), value=b"1").header.revision
             # As the C++ client writes it, so the cluster does not advance it. A controller would complete it at once.
-            stage = {"version": 1, "base": base, "documents": {"app": "2"}, "percent": 50, "below": 5000, "steps": [50], "bake_s": 0,
-                     "fail_percent": 5, "only": {}, "force": True, "id": "1", "author": "", "reason": "", "time": "2026-12-24T17:00:00Z"}
+            stage = {
+                "version": 1,
+                "base": base,
+                "documents": {"app": "2"},
+                "percent": 50,
+                "below": 5000,
+                "steps": [50],
+                "bake_s": 0,
+                "fail_percent": 5,
+                "only": {},
+                "force": True,
+                "id": "1",
+                "author": "",
+                "reason": "",
+                "time": "2026-12-24T17:00:00Z",
+            }
             stages[namespace] = f"{namespace}config.stage/app".encode()
             call(self.node, "KV.Put", key=stages[namespace], value=json.dumps(stage).encode())
         self.save()
@@ -145,8 +161,8 @@ class SnapshotTest(unittest.TestCase):
 
         def tokens(member: Member) -> list[int]:
             key = call(member, "Lock.Lock", name=b"lock", lease=lease).key
-            return [call(member, "KV.Range", key=key).kvs[0].create_revision,
-                    call(member, "Election.Campaign", name=b"election", lease=lease).leader.rev]
+            return [call(member, "KV.Range", key=key).kvs[0].create_revision, call(member, "Election.Campaign", name=b"election", lease=lease).leader.rev]
+
         tokens(self.node)
         leader = call(self.node, "Election.Campaign", name=b"leader", lease=lease).leader
         call(self.node, "KV.Put", key=b"other", lease=lease)
@@ -194,6 +210,7 @@ class SnapshotTest(unittest.TestCase):
             attempt.drop()
             self.assertEqual(attempt.timeout_ms, 0)
             return attempt.hello is not None
+
         self.node.wait(expired, "the session to expire", every_s=0.2)
 
 

@@ -174,7 +174,9 @@ class Machine(Member):
         elif part.startswith("conclave --data-dir "):
             self._foreground = subprocess.Popen(
                 ["setpriv", "--pdeathsig", "KILL", "--", self.binary.path, *shlex.split(self._localize(part))[1:]],
-                cwd=self._site.directory, env=CLEAN_ENVIRONMENT)
+                cwd=self._site.directory,
+                env=CLEAN_ENVIRONMENT,
+            )
         else:
             return self._run_until_accepted(part, typed)
         return ""
@@ -185,9 +187,11 @@ class Machine(Member):
 
     def _run_until_accepted(self, script: str, typed: str) -> str:
         """Retries a membership change while the cluster rejects it as unhealthy, as the docs tell the reader to."""
+
         def attempt() -> subprocess.CompletedProcess | None:
             result = self.shell(script, typed)
             return None if script.startswith("conclavectl member ") and "unhealthy cluster" in result.stderr else result
+
         done = wait_until(attempt, HANG_LIMIT_S, f"the cluster to accept {script}", every_s=0.25)
         assert done.returncode == 0, f"{self.name}: status {done.returncode} from\n{script}\n{done.stdout}{done.stderr}"
         return done.stdout
@@ -195,11 +199,24 @@ class Machine(Member):
     def shell(self, script: str, typed: str = "") -> subprocess.CompletedProcess:
         """Runs shell code until a command fails, and returns the result."""
         assert not re.search(r"\b(systemctl|apt|scp)\b", script), f"this test cannot stand in for: {script}"
-        environment = {"PATH": f"{TOOLS}:{os.environ['PATH']}", "ETCDCTL_ENDPOINTS": self.client_address, "no_proxy": "*",
-                       "ETCDCTL_DIAL_TIMEOUT": f"{HANG_LIMIT_S}s", "ETCDCTL_COMMAND_TIMEOUT": f"{HANG_LIMIT_S}s"}
-        return subprocess.run(["bash", "-ec", self._localize(self._site.exports + script)], input=typed, capture_output=True, text=True,
-                              cwd=self._site.directory, env=CLEAN_ENVIRONMENT | environment, timeout=HANG_LIMIT_S, check=False,
-                              start_new_session=True)
+        environment = {
+            "PATH": f"{TOOLS}:{os.environ['PATH']}",
+            "ETCDCTL_ENDPOINTS": self.client_address,
+            "no_proxy": "*",
+            "ETCDCTL_DIAL_TIMEOUT": f"{HANG_LIMIT_S}s",
+            "ETCDCTL_COMMAND_TIMEOUT": f"{HANG_LIMIT_S}s",
+        }
+        return subprocess.run(
+            ["bash", "-ec", self._localize(self._site.exports + script)],
+            input=typed,
+            capture_output=True,
+            text=True,
+            cwd=self._site.directory,
+            env=CLEAN_ENVIRONMENT | environment,
+            timeout=HANG_LIMIT_S,
+            check=False,
+            start_new_session=True,
+        )
 
     def stop_foreground(self) -> None:
         """Stops the server that a block has started without systemd."""

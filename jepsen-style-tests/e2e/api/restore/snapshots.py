@@ -81,8 +81,7 @@ def state_of(member: Member, compacted: int) -> dict:
             **{f"keys at {revision}": all_keys(root, revision) for revision in range(compacted, newest + 1)},
             "before": root.refusal("KV.Range", key=b"a", revision=compacted - 1),
             "leases": leases,
-            "users": {user: list(root.call("Auth.UserGet", name=user).roles)
-                      for user in root.call("Auth.UserList").users},
+            "users": {user: list(root.call("Auth.UserGet", name=user).roles) for user in root.call("Auth.UserList").users},
             "roles": [root.call("Auth.RoleGet", role="reader").perm],
             "ada reads": len(ada.call("KV.Range", key=b"app/", range_end=b"app0", serializable=True).kvs),
             "ada writes": ada.refusal("KV.Put", key=b"app/1"),
@@ -122,14 +121,22 @@ def expect_rejected(data_dir: str, expected: str, *arguments: str) -> None:
 
 
 def save(member: Member, path: str) -> None:
-    subprocess.run(["etcdctl", f"--endpoints={member.client_address}", f"--user=root:{password_of('root')}", *ETCDCTL_HANG_LIMITS,
-                    "snapshot", "save", path], env={**os.environ, "ETCDCTL_API": "3"}, capture_output=True, check=True)
+    subprocess.run(
+        ["etcdctl", f"--endpoints={member.client_address}", f"--user=root:{password_of('root')}", *ETCDCTL_HANG_LIMITS, "snapshot", "save", path],
+        env={**os.environ, "ETCDCTL_API": "3"},
+        capture_output=True,
+        check=True,
+    )
 
 
 def compare_status(snapshot: SnapshotFile) -> None:
     """With etcd's own program; that of 3.4 counts records in place of keys and knows no versions."""
-    theirs = subprocess.run([shutil.which("etcdutl") or "etcdctl", "snapshot", "status", snapshot.path, "-w", "json"],
-                            env={**os.environ, "ETCDCTL_API": "3"}, capture_output=True, check=True).stdout
+    theirs = subprocess.run(
+        [shutil.which("etcdutl") or "etcdctl", "snapshot", "status", snapshot.path, "-w", "json"],
+        env={**os.environ, "ETCDCTL_API": "3"},
+        capture_output=True,
+        check=True,
+    ).stdout
     ours = snapshot.status("-w", "json")
     wanted, found = json.loads(theirs), json.loads(ours)
     for field in ("hash", "revision", "totalSize"):
@@ -142,8 +149,7 @@ def refusals(snapshot: SnapshotFile, directory: str) -> None:
     """Each names its cause, and leaves no member behind."""
     with open(snapshot.path, "rb") as file:
         whole = file.read()
-    files = {"damaged": whole[:9000] + bytes([whole[9000] ^ 1]) + whole[9001:], "cut": whole[:-32], "text": b"no snapshot\n" * 1000,
-             "short": whole[:8192]}
+    files = {"damaged": whole[:9000] + bytes([whole[9000] ^ 1]) + whole[9001:], "cut": whole[:-32], "text": b"no snapshot\n" * 1000, "short": whole[:8192]}
     for name, content in files.items():
         with open(os.path.join(directory, name), "wb") as file:
             file.write(content)
@@ -240,8 +246,10 @@ def joins(cluster: Cluster, left: Member) -> None:
 
 def bumped(server: Binary, snapshot: SnapshotFile, wanted: dict) -> None:
     """A revision that no client of the lost cluster has seen, below which nothing can be read."""
+
     def restore(member: Member) -> None:
         snapshot.restore(member, f"--bump-revision={BUMP}", "--mark-compacted")
+
     with Cluster(server, prepare=restore) as cluster, Caller(cluster.members[0], "root") as root:
         newest = root.call("KV.Range", key=b"here")
         assert newest.header.revision == wanted["revision"] + BUMP, newest.header

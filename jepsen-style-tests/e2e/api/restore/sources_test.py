@@ -1,6 +1,6 @@
 """The sources of --bootstrap-from, their dry runs, and the clock that each gets.
 
-    python3 -m e2e restore_sources [unittest's arguments]
+python3 -m e2e restore_sources [unittest's arguments]
 """
 
 import hashlib
@@ -26,8 +26,14 @@ def contents(folder: Path) -> dict[Path, bytes]:
 
 
 def dry_run(source: Path | str, *flags: str, status: int = 0) -> str:
-    done = subprocess.run([SERVER, f"--bootstrap-from={source}", "--bootstrap-dry-run", *flags], env=CLEAN_ENVIRONMENT, text=True,
-                          capture_output=True, timeout=HANG_LIMIT_S, check=False)
+    done = subprocess.run(
+        [SERVER, f"--bootstrap-from={source}", "--bootstrap-dry-run", *flags],
+        env=CLEAN_ENVIRONMENT,
+        text=True,
+        capture_output=True,
+        timeout=HANG_LIMIT_S,
+        check=False,
+    )
     assert done.returncode == status, done
     return done.stdout + done.stderr
 
@@ -136,8 +142,17 @@ class SourcesTest(unittest.TestCase):
         self.nodes.ctl("snapshot", "save", str(self.source))
         self.assertRegex(dry_run(self.source), rf"revision 2 of cluster {self.cluster}, .*: 1 keys\n$")
         for clock, digits in (("auto", "16"), ("slow", "13,14")):
-            self.assertRegex(self.nodes.ctl("snapshot", "restore", str(self.source), f"--data-dir={self.source}.{clock}",
-                                            f"--revision-from-time={int(time.time())}", f"--revision-clock={clock}"), rf"revision \d{{{digits}}},")
+            self.assertRegex(
+                self.nodes.ctl(
+                    "snapshot",
+                    "restore",
+                    str(self.source),
+                    f"--data-dir={self.source}.{clock}",
+                    f"--revision-from-time={int(time.time())}",
+                    f"--revision-clock={clock}",
+                ),
+                rf"revision \d{{{digits}}},",
+            )
         now = self.restore(self.source)
         ahead_s = 8 * 3600
         os.utime(self.source, (0, time.time() + ahead_s))

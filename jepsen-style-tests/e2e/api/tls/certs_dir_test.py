@@ -79,6 +79,7 @@ class CertsTest(unittest.TestCase):
             give_member_folder(self.certs, member)
             if offset_s is not None:
                 member.environment = self.preload(member.name, member.data_dir, offset_s)
+
         return self.enterContext(Cluster(Binary.of(SERVER), size, flags=flags, tls=tls_of(self.certs), prepare=prepare))
 
     def ask(self, member, *arguments, user="root", **options):
@@ -101,33 +102,83 @@ class CertsTest(unittest.TestCase):
     def signed_by_member_ca(self):
         """Returns a pair such as any member can issue, with the name root and a foreign host."""
         pair, member = (self.folder / "forged.crt", self.folder / "forged.key"), self.certs / "member"
-        subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=root",
-                        "-CA", member / "member-ca.crt", "-CAkey", member / "member-ca.key", "-addext", "basicConstraints=CA:FALSE",
-                        "-addext", "subjectAltName=IP:192.0.2.1", "-out", pair[0], "-keyout", pair[1]], check=True, capture_output=True)
+        subprocess.run(
+            [
+                "openssl",
+                "req",
+                "-x509",
+                "-newkey",
+                "ec",
+                "-pkeyopt",
+                "ec_paramgen_curve:P-256",
+                "-nodes",
+                "-subj",
+                "/CN=root",
+                "-CA",
+                member / "member-ca.crt",
+                "-CAkey",
+                member / "member-ca.key",
+                "-addext",
+                "basicConstraints=CA:FALSE",
+                "-addext",
+                "subjectAltName=IP:192.0.2.1",
+                "-out",
+                pair[0],
+                "-keyout",
+                pair[1],
+            ],
+            check=True,
+            capture_output=True,
+        )
         return pair
 
     def assert_rejected(self, port, context, alert):
-        with socket.create_connection(("127.0.0.1", port), HANG_LIMIT_S) as plain, self.assertRaisesRegex(ssl.SSLError, alert), \
-                context.wrap_socket(plain, server_hostname="127.0.0.1") as secured:
+        with (
+            socket.create_connection(("127.0.0.1", port), HANG_LIMIT_S) as plain,
+            self.assertRaisesRegex(ssl.SSLError, alert),
+            context.wrap_socket(plain, server_hostname="127.0.0.1") as secured,
+        ):
             secured.recv(1)
 
     def test_files_are_private_and_bad_input_changes_nothing(self):
         run_ctl("cert", "init", "--dir", self.certs)
         before = {path: path.read_bytes() for path in self.certs.rglob("*") if path.is_file()}
-        self.assertEqual(sorted(str(path.relative_to(self.certs)) for path in before), [
-            "client-ca.key", "clients/root/ca.crt", "clients/root/tls.crt", "clients/root/tls.key", "issued/root.crt",
-            "member/client-ca.crt", "member/hosts", "member/member-ca.crt", "member/member-ca.key"])
+        self.assertEqual(
+            sorted(str(path.relative_to(self.certs)) for path in before),
+            [
+                "client-ca.key",
+                "clients/root/ca.crt",
+                "clients/root/tls.crt",
+                "clients/root/tls.key",
+                "issued/root.crt",
+                "member/client-ca.crt",
+                "member/hosts",
+                "member/member-ca.crt",
+                "member/member-ca.key",
+            ],
+        )
         self.assertEqual({path.stat().st_mode & 0o777 for path in before}, {0o600})
-        subprocess.run(["openssl", "verify", "-x509_strict", "-purpose", "sslclient", "-CAfile", self.certs / "member/client-ca.crt",
-                        self.root / "tls.crt"], check=True, capture_output=True)
-        for arguments, error in ((["init"], "already exists"), (["init", "--host", "a:2379"], "without a port"),
-                                 (["client", "../x"], "without /"), (["client", "x" * 65], "1 to 64"), (["client", "a\n"], "control"),
-                                 (["client", "ada", "--days", "0"], "1 to 3650"), (["client"], "name of one user"),
-                                 (["revoke"], "name of one user"), (["revoke", "ada"], "no certificate of"), (["revoke", "../x"], "without /"),
-                                 (["revoke", "root", "--keep-current"], "no earlier certificate"),
-                                 (["revoke", "--file", self.root / "tls.key"], "expected a certificate"),
-                                 (["revoke", "--file", self.certs / "member/client-ca.crt"], "no client certificate"),
-                                 (["rotate", "--clients-updated"], "no rotation is in progress")):
+        subprocess.run(
+            ["openssl", "verify", "-x509_strict", "-purpose", "sslclient", "-CAfile", self.certs / "member/client-ca.crt", self.root / "tls.crt"],
+            check=True,
+            capture_output=True,
+        )
+        for arguments, error in (
+            (["init"], "already exists"),
+            (["init", "--host", "a:2379"], "without a port"),
+            (["client", "../x"], "without /"),
+            (["client", "x" * 65], "1 to 64"),
+            (["client", "a\n"], "control"),
+            (["client", "ada", "--days", "0"], "1 to 3650"),
+            (["client"], "name of one user"),
+            (["revoke"], "name of one user"),
+            (["revoke", "ada"], "no certificate of"),
+            (["revoke", "../x"], "without /"),
+            (["revoke", "root", "--keep-current"], "no earlier certificate"),
+            (["revoke", "--file", self.root / "tls.key"], "expected a certificate"),
+            (["revoke", "--file", self.certs / "member/client-ca.crt"], "no client certificate"),
+            (["rotate", "--clients-updated"], "no rotation is in progress"),
+        ):
             done = run_ctl("cert", *arguments, "--dir", self.certs, check=False)
             self.assertTrue(done.returncode != 0 and error in done.stderr, done)
         self.assertIn("cannot read the CAs", run_ctl("cert", "client", "ada", "--dir", self.root, check=False).stderr)
@@ -136,16 +187,29 @@ class CertsTest(unittest.TestCase):
     def test_server_rejects_conflicting_flags_and_wrong_folders(self):
         run_ctl("cert", "init", "--dir", self.certs)
         good = f"--certs-dir={self.certs}/member"
-        for flags, error in (([good, "--cert-file=c", "--peer-auto-tls"], "either this flag or --cert-file, --peer-auto-tls"),
-                             ([good, "--listen-peer-urls=http://127.0.0.1:0"], "--listen-peer-urls: expected an https URL"),
-                             ([f"--certs-dir={self.certs}"], 'the folder "member"')):
-            done = subprocess.run([SERVER, f"--data-dir={self.folder}/data", "--listen-client-urls=https://127.0.0.1:0",
-                                   "--advertise-client-urls=https://127.0.0.1:1", "--listen-peer-urls=https://127.0.0.1:0", *flags],
-                                  capture_output=True, text=True, timeout=HANG_LIMIT_S, check=False)
+        for flags, error in (
+            ([good, "--cert-file=c", "--peer-auto-tls"], "either this flag or --cert-file, --peer-auto-tls"),
+            ([good, "--listen-peer-urls=http://127.0.0.1:0"], "--listen-peer-urls: expected an https URL"),
+            ([f"--certs-dir={self.certs}"], 'the folder "member"'),
+        ):
+            done = subprocess.run(
+                [
+                    SERVER,
+                    f"--data-dir={self.folder}/data",
+                    "--listen-client-urls=https://127.0.0.1:0",
+                    "--advertise-client-urls=https://127.0.0.1:1",
+                    "--listen-peer-urls=https://127.0.0.1:0",
+                    *flags,
+                ],
+                capture_output=True,
+                text=True,
+                timeout=HANG_LIMIT_S,
+                check=False,
+            )
             self.assertTrue(done.returncode == 1 and error in done.stderr, done)
 
     def test_each_port_accepts_only_its_own_ca(self):
-        member, = self.cluster().members
+        (member,) = self.cluster().members
         names = {name for _, name in served_certificate(member)["subjectAltName"]}
         self.assertLessEqual({"service.test", "10.9.8.7", "localhost", "127.0.0.1", socket.gethostname()}, names)
         self.assert_rejected(member.peer_port, self.context(self.root / "tls.crt", self.root / "tls.key"), "UNKNOWN_CA")
@@ -155,15 +219,17 @@ class CertsTest(unittest.TestCase):
         wait_for_log(member, "rejected peer connection")
 
     def test_peers_are_verified_by_ca_and_not_by_address(self):
-        member, = self.cluster().members
+        (member,) = self.cluster().members
         pair = self.signed_by_member_ca()
-        port, = reserve_ports(1)
+        (port,) = reserve_ports(1)
         self.addCleanup(port.release)
         context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH, cafile=self.root / "ca.crt")
         context.load_cert_chain(*pair)
         context.verify_mode = ssl.CERT_REQUIRED
-        with socket.create_server(("127.0.0.1", port.number)) as listener, self.context(*pair).wrap_socket(
-                socket.create_connection(("127.0.0.1", member.peer_port), HANG_LIMIT_S), server_hostname="127.0.0.1"):
+        with (
+            socket.create_server(("127.0.0.1", port.number)) as listener,
+            self.context(*pair).wrap_socket(socket.create_connection(("127.0.0.1", member.peer_port), HANG_LIMIT_S), server_hostname="127.0.0.1"),
+        ):
             listener.settimeout(HANG_LIMIT_S)
             self.ask(member, "member", "add", "other", "--learner", f"--peer-urls=https://127.0.0.1:{port.number}")
             with context.wrap_socket(listener.accept()[0], server_side=True) as dialled:
@@ -171,7 +237,7 @@ class CertsTest(unittest.TestCase):
         self.assertNotIn("rejected peer connection from", log_of(member))
 
     def test_certificate_names_the_user_by_flag_variable_or_context(self):
-        member, = self.cluster().members
+        (member,) = self.cluster().members
         for command in ("user add root:lost", "user add ada --no-password", "auth enable"):
             self.ask(member, *command.split())
         run_ctl("cert", "client", "ada", "--dir", self.certs, "--days", 5)
@@ -185,7 +251,8 @@ class CertsTest(unittest.TestCase):
         self.ask(member, "user", "list", "--cert", self.root / "tls.crt", "--key", self.root / "tls.key", user="ada")
         (self.folder / "conclave").mkdir()
         (self.folder / "conclave/contexts.yaml").write_text(
-            f"current: c\ncontexts:\n  c:\n    endpoints: {member.client_address}\n    certs_dir: ../certs/clients/root\n")
+            f"current: c\ncontexts:\n  c:\n    endpoints: {member.client_address}\n    certs_dir: ../certs/clients/root\n"
+        )
         contexts = {"XDG_CONFIG_HOME": str(self.folder)}
         run_ctl("user", "passwd", "root", "--interactive=false", stdin="found\n", environment=contexts)
         self.assertIn("permission denied", run_ctl("user", "list", "--certs-dir", ada, environment=contexts, check=False).stderr)
@@ -196,6 +263,7 @@ class CertsTest(unittest.TestCase):
             third = cluster.members[2]
             third.peer_address = f"127.0.0.2:{third.peer_port}"
             member.cluster_flags += [*join_flags(cluster.members[:3]), f"--listen-peer-urls={member.peer_url}"]
+
         cluster = ProductionCluster(Binary.of(SERVER), prepare=move_third_voter)
         nodes = self.enterContext(cluster).members
         self.certs = cluster.certs
@@ -207,10 +275,11 @@ class CertsTest(unittest.TestCase):
         self.ask(nodes[0], "user", "list", "--user=root:second")
 
     def test_browser_needs_only_a_password_if_certificates_are_optional(self):
-        member, = self.cluster(flags=("--client-cert-auth=false",)).members
+        (member,) = self.cluster(flags=("--client-cert-auth=false",)).members
 
         def browser():
             return http.client.HTTPSConnection("127.0.0.1", member.client_port, timeout=HANG_LIMIT_S, context=self.context())
+
         for path in ("/v3/kv/put", "/v3/kv/range", "/v3/auth/user/add", "/v3/maintenance/snapshot"):
             self.assertIn("certificate is required while authentication is disabled", str(exchange(browser(), path, KEY)))
         for command in ("user add root:secret", "auth enable"):
@@ -232,6 +301,7 @@ class CertsTest(unittest.TestCase):
         def load(member):  # Each put makes a new connection, and a TLS error ends the test.
             while running:
                 statuses.append(exchange(member.http_connection(), "/v3/kv/put", KEY)[0])
+
         with ThreadPoolExecutor() as pool:
             loads = [pool.submit(load, member) for member in members]
             try:
@@ -309,7 +379,7 @@ class CertsTest(unittest.TestCase):
         self.assertRegex(self.cert("rotate").stdout, r"(?s)interrupted.*: expired.*: revoked.*Step 2 of 3.*users: ada, root\.")
         self.cert(*proceed)
         self.assertIn("complete", self.cert(*proceed).stdout)
-        member, = self.cluster().members
+        (member,) = self.cluster().members
         self.ask(member, "get", "k", user="ada")
         for folder in (self.certs / "clients/revoked", self.certs / "clients/expired"):
             self.assert_rejected(member.client_port, self.context(folder / "tls.crt", folder / "tls.key"), "UNKNOWN_CA")
@@ -322,11 +392,10 @@ class CertsTest(unittest.TestCase):
         for user in "abcdef":
             self.cert("client", user)
             self.assertEqual(self.cert("revoke", user).stderr, "")
-        self.assertEqual(re.findall("Skipped.*", self.cert("rotate").stdout),
-                         ["Skipped the users with revoked certificates: a, b, c, d, e and 2 more."])
+        self.assertEqual(re.findall("Skipped.*", self.cert("rotate").stdout), ["Skipped the users with revoked certificates: a, b, c, d, e and 2 more."])
 
     def test_documented_revocation_rejects_all_certificates_of_the_user_without_a_restart(self):
-        member, = self.cluster().members
+        (member,) = self.cluster().members
         revoked = [self.issue("ada")]
         shutil.rmtree(self.certs / "issued")  # as in the folder of an earlier release
         revoked += [self.issue("ada"), self.issue("bob")]
@@ -336,8 +405,9 @@ class CertsTest(unittest.TestCase):
         self.cert("rotate")
         self.cert("rotate", "--clients-updated", "--skip-member-check")
         self.cert("revoke", "bob", "--keep-current")  # The key that issued the earlier certificate is gone.
-        checked = subprocess.run(["openssl", "crl", "-noout", "-in", "client.crl", "-CAfile", "client-ca.crt"], cwd=self.certs / "member",
-                                 check=True, capture_output=True, text=True)
+        checked = subprocess.run(
+            ["openssl", "crl", "-noout", "-in", "client.crl", "-CAfile", "client-ca.crt"], cwd=self.certs / "member", check=True, capture_output=True, text=True
+        )
         self.assertIn("verify OK", checked.stderr)
         give_member_folder(self.certs, member)
         for context in revoked:
@@ -348,7 +418,7 @@ class CertsTest(unittest.TestCase):
             self.ask(member, "get", "k", user=user)
 
     def test_revocation_closes_only_the_watch_of_the_revoked_client(self) -> None:
-        member, = self.cluster().members
+        (member,) = self.cluster().members
         watches = {}
         for user in ("ada", "bob"):
             link = http.client.HTTPSConnection("127.0.0.1", member.client_port, timeout=HANG_LIMIT_S, context=self.issue(user))
@@ -372,7 +442,7 @@ class CertsTest(unittest.TestCase):
         other = crl.rename(self.folder / "other.crl")
         other.write_text(other.read_text(), encoding="utf-16")
         self.cert("revoke", "bob")
-        member, = self.cluster(flags=(f"--client-crl-file={other}",)).members
+        (member,) = self.cluster(flags=(f"--client-crl-file={other}",)).members
         crl.write_text(crl.read_text()[:100])
         self.assertIn("expected intact revocation lists", self.cert("revoke", "root", check=False).stderr)
         give_member_folder(self.certs, member)
@@ -381,7 +451,7 @@ class CertsTest(unittest.TestCase):
         wait_for_log(member, "client.crl: revocation list 1 is corrupt")
 
     def test_documented_replacement_of_a_lost_folder_keeps_existing_clients(self):
-        member, = self.cluster().members
+        (member,) = self.cluster().members
         lost = self.certs.rename(self.folder / "lost")
         shutil.copytree(lost / "member", self.certs / "member")
         self.run_commands(*documented_steps("Replace a lost folder"))
@@ -401,15 +471,16 @@ class CertsTest(unittest.TestCase):
         self.assertEqual((key.stat().st_uid, key.stat().st_gid, key.stat().st_mode & 0o777), (*owner, 0o640))
 
     def test_failed_reload_has_a_finding_and_a_metric_until_it_is_corrected(self):
-        member, = self.cluster().members
+        (member,) = self.cluster().members
 
         def findings():
             checks = json.loads(self.ask(member, "doctor", "-w", "json", check=False).stdout)["checks"]
             return [finding["text"] for check in checks if check["name"] == "certificates" for finding in check["findings"]]
+
         wait_until(lambda: len(days_in_metric(member)) == 4, HANG_LIMIT_S, "the expiry times")
         self.assertEqual(member.metric("conclave_tls_reload_failed"), 0)
         os.remove(f"{member.data_dir}.certs/member-ca.key")
-        finding, = findings()
+        (finding,) = findings()
         self.assertRegex(finding, "m0 cannot reload its TLS files.*member-ca.key")
         self.assertEqual(member.metric("conclave_tls_reload_failed"), 1)
         give_member_folder(self.certs, member)
@@ -420,7 +491,7 @@ class CertsTest(unittest.TestCase):
         authority = Authority(str(self.folder / "ca"))
         own, dialling = authority.issue(to_days=10), authority.issue(to_days=40)
         flags = (f"--peer-client-cert-file={dialling.cert}", f"--peer-client-key-file={dialling.key}")
-        member, = self.enterContext(Cluster(Binary.of(SERVER), flags=flags, tls=Tls(authority.cert, own, dialling))).members
+        (member,) = self.enterContext(Cluster(Binary.of(SERVER), flags=flags, tls=Tls(authority.cert, own, dialling))).members
         expected = {"server": 10, "peer": 10, "peer-client": 40, "client-ca": 1000, "peer-ca": 1000}
         wait_until(lambda: days_in_metric(member) == expected, HANG_LIMIT_S, "the expiry times")
         wait_for_log(member, "the server certificate (CN = m) expires on")

@@ -58,8 +58,12 @@ def who_is_refused(binary: Binary, directory: str) -> None:
     of_another_host = authority.issue(sans="IP:10.9.8.7")
     crl = authority.revoke(revoked)
     metrics = reserve_ports(1)[0]
-    flags = (f"--client-crl-file={crl}", f"--peer-crl-file={crl}", "--client-cert-allowed-hostname=127.0.0.1",
-             f"--listen-metrics-urls=https://127.0.0.1:{metrics.number}")
+    flags = (
+        f"--client-crl-file={crl}",
+        f"--peer-crl-file={crl}",
+        "--client-cert-allowed-hostname=127.0.0.1",
+        f"--listen-metrics-urls=https://127.0.0.1:{metrics.number}",
+    )
     with Cluster(binary, flags=flags, tls=tls) as cluster:
         member = cluster.members[0]
 
@@ -90,16 +94,19 @@ def tools(ctl: str, cluster: Cluster, tls: Tls) -> None:
     urls = ",".join(member.client_url for member in cluster.members)
 
     def run(*command: str) -> str:
-        return subprocess.run(command, check=True, capture_output=True, text=True, timeout=HANG_LIMIT_S,
-                              env=os.environ | {"ETCDCTL_API": "3"}).stdout
+        return subprocess.run(command, check=True, capture_output=True, text=True, timeout=HANG_LIMIT_S, env=os.environ | {"ETCDCTL_API": "3"}).stdout
 
     for tool, other in (("etcdctl", ctl), (ctl, "etcdctl")):
         run(tool, "--endpoints", urls, *files, *ETCDCTL_HANG_LIMITS, "put", "by", tool)
         assert tool in run(other, "--endpoints", urls, *files, *ETCDCTL_HANG_LIMITS, "get", "by")
     assert "true" in run("curl", "-sS", *files, f"{cluster.members[0].client_url}/health")
     assert "true" in run("curl", "-sS", "--http1.1", "--tls-max", "1.2", *files, f"{cluster.members[0].client_url}/health")
-    without = subprocess.run(["etcdctl", "--endpoints", urls, "--cacert", tls.authority, "--command-timeout=2s", "get", "by"],
-                             check=False, capture_output=True, env=os.environ | {"ETCDCTL_API": "3"})
+    without = subprocess.run(
+        ["etcdctl", "--endpoints", urls, "--cacert", tls.authority, "--command-timeout=2s", "get", "by"],
+        check=False,
+        capture_output=True,
+        env=os.environ | {"ETCDCTL_API": "3"},
+    )
     assert without.returncode != 0, "served without a certificate"
     print("etcdctl, conclavectl and curl are served", flush=True)
 
@@ -146,8 +153,7 @@ def replace(cluster: Cluster, authority: Authority, tls: Tls, times: int) -> Non
         except Exception as error:  # pylint: disable=broad-except
             failures.append(f"{member.name}: {error}")
 
-    threads = [threading.Thread(target=guarded, args=(work, member))
-               for work in (over_old_connection, over_new_connections) for member in cluster.members]
+    threads = [threading.Thread(target=guarded, args=(work, member)) for work in (over_old_connection, over_new_connections) for member in cluster.members]
     for thread in threads:
         thread.start()
     try:
@@ -162,8 +168,7 @@ def replace(cluster: Cluster, authority: Authority, tls: Tls, times: int) -> Non
         for thread in threads:
             thread.join()
     assert not failures, failures[0]
-    print(f"certificates replaced {times} times: none of {calls[0]} calls over old connections and {calls[1]} over new ones "
-          "failed", flush=True)
+    print(f"certificates replaced {times} times: none of {calls[0]} calls over old connections and {calls[1]} over new ones failed", flush=True)
 
 
 def replace_authority(ctl: str, cluster: Cluster, tls: Tls, directory: str) -> None:
@@ -182,9 +187,27 @@ def replace_authority(ctl: str, cluster: Cluster, tls: Tls, directory: str) -> N
         return key in seen.read_text()
 
     urls = ",".join(member.client_url for member in cluster.members)
-    with seen.open("w") as output, subprocess.Popen(
-            [ctl, "--endpoints", urls, "--cacert", tls.authority, "--cert", tls.client.cert, "--key", tls.client.key,
-             *ETCDCTL_HANG_LIMITS, "watch", "--prefix", "moved/"], stdout=output) as watch:
+    with (
+        seen.open("w") as output,
+        subprocess.Popen(
+            [
+                ctl,
+                "--endpoints",
+                urls,
+                "--cacert",
+                tls.authority,
+                "--cert",
+                tls.client.cert,
+                "--key",
+                tls.client.key,
+                *ETCDCTL_HANG_LIMITS,
+                "watch",
+                "--prefix",
+                "moved/",
+            ],
+            stdout=output,
+        ) as watch,
+    ):
         try:
             wait_until(lambda: sees("moved/from"), HANG_LIMIT_S, "the first event")
             install(tls.authority, tls.authority, newer.cert)

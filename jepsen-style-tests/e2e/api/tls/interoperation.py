@@ -25,10 +25,26 @@ def output_of(*command: str, stdin: bytes = b"") -> str:
 
 def issue(directory: str, name: str, subject: str, issuer: Pair | None, is_ca: bool = False) -> Pair:
     pair = Pair(f"{directory}/{name}.crt", f"{directory}/{name}.key")
-    output_of("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "2",
-              "-subj", subject, "-keyout", pair.key, "-out", pair.cert,
-              *(("-CA", issuer.cert, "-CAkey", issuer.key) if issuer else ()),
-              *(() if is_ca else ("-addext", "basicConstraints=CA:FALSE", "-addext", "subjectAltName=IP:127.0.0.1")))
+    output_of(
+        "openssl",
+        "req",
+        "-x509",
+        "-newkey",
+        "ec",
+        "-pkeyopt",
+        "ec_paramgen_curve:P-256",
+        "-nodes",
+        "-days",
+        "2",
+        "-subj",
+        subject,
+        "-keyout",
+        pair.key,
+        "-out",
+        pair.cert,
+        *(("-CA", issuer.cert, "-CAkey", issuer.key) if issuer else ()),
+        *(() if is_ca else ("-addext", "basicConstraints=CA:FALSE", "-addext", "subjectAltName=IP:127.0.0.1")),
+    )
     return pair
 
 
@@ -52,8 +68,10 @@ def tools_trust_an_intermediate(ctl: str, bench: str, address: str, intermediate
 
 
 def rejections_name_the_cause(ctl: str, url: str, tls: Tls, untrusted: Pair) -> None:
-    for flags, cause in ((["--cacert", tls.authority], "a client certificate, and none is configured"),
-                         (flags_of(tls.authority, untrusted), "rejected the client certificate")):
+    for flags, cause in (
+        (["--cacert", tls.authority], "a client certificate, and none is configured"),
+        (flags_of(tls.authority, untrusted), "rejected the client certificate"),
+    ):
         # The command retries until its timeout, so the timeout grows until an attempt has finished within it.
         for seconds in (0.5, 2, 8, 32):
             status, output = run(ctl, "--endpoints", url, *flags, f"--command-timeout={seconds}s", "get", "k")
@@ -76,11 +94,13 @@ def http_ports_serve_no_grpc(ctl: str, urls: list[str], tls: Tls) -> None:
 def both_protocols_get_http2(url: str, tls: Tls) -> None:
     """curl offers h2 and http/1.1, as proxies do."""
     curl = ["curl", "-sS", "-i", "--http2", *flags_of(tls.authority, tls.client)]
-    call = output_of(*curl, "-H", "content-type: application/grpc", "--data-binary", "@-", f"{url}/etcdserverpb.KV/Range",
-                     stdin=b"\0\0\0\0\3\n\1k")
+    call = output_of(*curl, "-H", "content-type: application/grpc", "--data-binary", "@-", f"{url}/etcdserverpb.KV/Range", stdin=b"\0\0\0\0\3\n\1k")
     assert "grpc-status: 0" in call, call
-    for request, expected in (([f"{url}/health"], '"health":"true"'), ([f"{url}/metrics"], "etcd_server_has_leader 1"),
-                              (["-d", '{"key":"aw=="}', f"{url}/v3/kv/range"], "revision")):
+    for request, expected in (
+        ([f"{url}/health"], '"health":"true"'),
+        ([f"{url}/metrics"], "etcd_server_has_leader 1"),
+        (["-d", '{"key":"aw=="}', f"{url}/v3/kv/range"], "revision"),
+    ):
         page = output_of(*curl, *request)
         assert page.startswith("HTTP/2 200") and expected in page, page
 
@@ -89,8 +109,7 @@ def last_common_name_is_the_user(ctl: str, url: str, tls: Tls, root_then_app: Pa
     def command(pair: Pair, line: str) -> list[str]:
         return [ctl, "--endpoints", url, *flags_of(tls.authority, pair), *ETCDCTL_HANG_LIMITS, *line.split()]
 
-    for line in ("user add root:pw", "user add app:pw", "role add app", "role grant-permission app readwrite own",
-                 "user grant-role app app", "auth enable"):
+    for line in ("user add root:pw", "user add app:pw", "role add app", "role grant-permission app readwrite own", "user grant-role app app", "auth enable"):
         output_of(*command(tls.client, line))
     output_of(*command(root_then_app, "put own 1"))
     assert "permission denied" in run(*command(root_then_app, "put other 1"))[1]
@@ -98,10 +117,17 @@ def last_common_name_is_the_user(ctl: str, url: str, tls: Tls, root_then_app: Pa
 
 def missing_peer_client_certificate_stops_the_start(server: str, tls: Tls, directory: str) -> None:
     peer = "https://127.0.0.1:0"
-    status, output = run(server, f"--data-dir={directory}/data", "--listen-client-urls=http://127.0.0.1:0",
-                         "--advertise-client-urls=http://127.0.0.1:1", f"--listen-peer-urls={peer}",
-                         f"--peer-cert-file={tls.own.cert}", f"--peer-key-file={tls.own.key}",
-                         f"--peer-client-cert-file={directory}/absent.crt", f"--peer-client-key-file={directory}/absent.key")
+    status, output = run(
+        server,
+        f"--data-dir={directory}/data",
+        "--listen-client-urls=http://127.0.0.1:0",
+        "--advertise-client-urls=http://127.0.0.1:1",
+        f"--listen-peer-urls={peer}",
+        f"--peer-cert-file={tls.own.cert}",
+        f"--peer-key-file={tls.own.key}",
+        f"--peer-client-cert-file={directory}/absent.crt",
+        f"--peer-client-key-file={directory}/absent.key",
+    )
     assert status != 0 and "--peer-client-cert-file" in output and "absent.crt" in output, output
 
 
@@ -110,8 +136,7 @@ def check_interoperation(server: str, ctl: str, bench: str, directory: str) -> N
     intermediate = issue(directory, "intermediate", "/CN=intermediate", root, is_ca=True)
     bundle = pathlib.Path(directory, "bundle.crt")
     bundle.write_bytes(pathlib.Path(root.cert).read_bytes() + pathlib.Path(intermediate.cert).read_bytes())
-    tls = Tls(str(bundle), issue(directory, "server", "/CN=server", intermediate),
-              issue(directory, "client", "/CN=client", intermediate), peers=False)
+    tls = Tls(str(bundle), issue(directory, "server", "/CN=server", intermediate), issue(directory, "client", "/CN=client", intermediate), peers=False)
     ports = reserve_ports(2)
     http_urls = [f"http://127.0.0.1:{ports[0].number}", f"https://127.0.0.1:{ports[1].number}"]
     flags = ("--bcrypt-cost=4", "--listen-client-http-urls=" + ",".join(http_urls))

@@ -1,6 +1,6 @@
 """Checks which callers each port admits under each security setting, with authentication disabled and enabled.
 
-    python3 -m e2e tls_ports_full
+python3 -m e2e tls_ports_full
 """
 
 import contextlib
@@ -98,8 +98,11 @@ class Caller:
         return True
 
     def fetch(self, port: int, path: str, body: dict[str, Any] | None = None) -> bool:
-        connection = (http.client.HTTPSConnection(HOST, port, timeout=HANG_LIMIT_S, context=self._context()) if self._ca
-                      else http.client.HTTPConnection(HOST, port, timeout=HANG_LIMIT_S))
+        connection = (
+            http.client.HTTPSConnection(HOST, port, timeout=HANG_LIMIT_S, context=self._context())
+            if self._ca
+            else http.client.HTTPConnection(HOST, port, timeout=HANG_LIMIT_S)
+        )
         status, text = exchange(connection, path, body)
         return status == 200 or "FLAG_NOT_FOUND" in text  # an admitted caller learns that no flags are published
 
@@ -155,10 +158,22 @@ class PortsTest(unittest.TestCase):
             ca, pairs = f"{clients}/ann/ca.crt", pairs | {name: Pair(f"{clients}/{name}/tls.crt", f"{clients}/{name}/tls.key") for name in SIGNED}
         self.callers = {name: Caller(ca, pair) for name, pair in pairs.items()}
         urls = {name: f"{'https' if ca else 'http'}://{HOST}:{port}" for name, port in self.ports.items()}
-        server = Started(["setpriv", "--pdeathsig", "KILL", "--", SERVER, f"--data-dir={data}", f"--advertise-client-urls={urls['client']}",
-                          f"--initial-advertise-peer-urls={urls['peer']}", f"--initial-cluster=default={urls['peer']}",
-                          *(f"--listen-{name}-urls={url}" for name, url in urls.items()),
-                          *(flag.format(**self.files) for flag in flags.split())], tool_environment())
+        server = Started(
+            [
+                "setpriv",
+                "--pdeathsig",
+                "KILL",
+                "--",
+                SERVER,
+                f"--data-dir={data}",
+                f"--advertise-client-urls={urls['client']}",
+                f"--initial-advertise-peer-urls={urls['peer']}",
+                f"--initial-cluster=default={urls['peer']}",
+                *(f"--listen-{name}-urls={url}" for name, url in urls.items()),
+                *(flag.format(**self.files) for flag in flags.split()),
+            ],
+            tool_environment(),
+        )
         stack.callback(server.close)
         server.expect("listening for ZooKeeper clients")
         wait_until(lambda: succeeds(self.callers["root"].is_serving, self.ports["zookeeper"]), HANG_LIMIT_S, "the member to serve")
@@ -168,6 +183,7 @@ class PortsTest(unittest.TestCase):
             admitted = {name for name, caller in self.callers.items() if succeeds(request, caller, self.ports[listener], *arguments, **fields)}
             with self.subTest(authenticating=authenticating, listener=listener, request=arguments):
                 self.assertEqual(admitted, wanted)
+
         web = "client-http" if "client-http" in self.ports else "client"
         expect(setting.api[authenticating], Caller.call, "client", "KV.Range", key=b"k")
         # Over HTTP, a certificate does not authenticate a user.

@@ -1,6 +1,6 @@
 """The production cluster advances rollouts after the publisher has exited and the leader was killed. With etcd, the command does.
 
-    python3 -m e2e config_cluster_rollouts
+python3 -m e2e config_cluster_rollouts
 """
 
 import contextlib
@@ -92,8 +92,9 @@ def on_the_production_cluster(folder):
         publish(root, "app", {"n": 1})
         check = root.file("check.sh", f'while [ -e {folder}/hold ]; do sleep 0.05; done; ! grep -q -e -1 "$1"\n')
         for instance in INSTANCES:
-            readers.enter_context(running(root, "config", "render", "app", "--to", str(folder / instance), "--instance", instance,
-                                          "--check", f'sh {check} "$1"'))
+            readers.enter_context(
+                running(root, "config", "render", "app", "--to", str(folder / instance), "--instance", instance, "--check", f'sh {check} "$1"')
+            )
         wait_until(lambda: [each["state"] for each in status_of(root, "app")["instances"]] == ["applied"] * 2, HANG_LIMIT_S, "the readers")
         for test in (a_good_change_completes, a_bad_change_is_abandoned, a_revoked_user_stops_the_rollout):
             test(cluster, root, publisher)

@@ -1,6 +1,6 @@
 """The `config` commands that work on files, folders and roles: apply, list, delete, grant, validate, get, diff and history.
 
-    python3 -m e2e config_commands [TEST ...]
+python3 -m e2e config_commands [TEST ...]
 """
 
 import contextlib
@@ -39,8 +39,7 @@ class StoreTest(unittest.TestCase):
     def setUp(self):
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.tool = Tool(CTL, self.cluster, self.folder)
-        self.tool.environment |= {"ETCDCTL_COMMAND_TIMEOUT": f"{HANG_LIMIT_S}s", "ETCDCTL_DIAL_TIMEOUT": f"{HANG_LIMIT_S}s",
-                                  "TMPDIR": str(self.folder)}
+        self.tool.environment |= {"ETCDCTL_COMMAND_TIMEOUT": f"{HANG_LIMIT_S}s", "ETCDCTL_DIAL_TIMEOUT": f"{HANG_LIMIT_S}s", "TMPDIR": str(self.folder)}
         self.tool.run("del", "--prefix", "config")
 
     def config(self, *words, **options):
@@ -71,8 +70,15 @@ class ApplyTest(StoreTest):
     def test_the_commands_of_the_guide_work(self):
         script = pages.all_commands(pages.GIT) + pages.commands(pages.GUIDE, "Permissions") + AFTER_THE_GUIDE
         path = f"{BIN}:{os.environ['PATH']}"
-        done = subprocess.run(["bash", "-ec", script], cwd=self.folder, env=self.tool.environment | {"PATH": path}, text=True,
-                              capture_output=True, timeout=HANG_LIMIT_S, check=False)
+        done = subprocess.run(
+            ["bash", "-ec", script],
+            cwd=self.folder,
+            env=self.tool.environment | {"PATH": path},
+            text=True,
+            capture_output=True,
+            timeout=HANG_LIMIT_S,
+            check=False,
+        )
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
         self.assertEqual(self.listed(), {"search": (5, ["canary"]), "payments/refunds.yaml": (1, [])})
 
@@ -159,8 +165,14 @@ class FilesTest(StoreTest):
         self.assertIn("binary", self.publish("logo.json", b"\x89PNG\r\n\x1a\n\0\0\0\r", status=3))
 
     def test_layers_are_named_after_their_files(self):
-        self.config("publish", self.file("app.toml", "n = 1\n"), self.file("app@eu.toml", "n = 2\n"),
-                    self.file("web.json", {}), self.file("web@prod.env", {}), self.file("web@a.conf.json", {}))
+        self.config(
+            "publish",
+            self.file("app.toml", "n = 1\n"),
+            self.file("app@eu.toml", "n = 2\n"),
+            self.file("web.json", {}),
+            self.file("web@prod.env", {}),
+            self.file("web@a.conf.json", {}),
+        )
         self.assertEqual(self.listed(), {"app.toml": (1, ["eu"]), "web": (1, ["a.conf", "prod.env"])})
         self.assertEqual(self.config("get", "app.toml", "/n", "--layers", "eu"), "2\n")
 
@@ -172,7 +184,7 @@ class FilesTest(StoreTest):
 
     def test_a_profile_is_validated_with_its_layer(self):
         text = "n: 1\n---\nspring.config.activate.on-profile: eu\nn: 20\n"
-        self.assertIn("profile \"eu\" has no layer", self.publish("app.yaml", text))
+        self.assertIn('profile "eu" has no layer', self.publish("app.yaml", text))
         self.assertNotIn("Warning", self.publish("app@eu.yaml", "{}"))
         self.assertEqual(self.config("get", "app.yaml", "/n", "--layers", "eu"), "20\n")
         self.config("schema", "app.yaml", self.file("s.json", {"properties": {"n": {"maximum": 10}}}), status=3)

@@ -1,6 +1,6 @@
 """OFREP and /v3/config on the production cluster: certificates as users, and stale answers without a quorum.
 
-    python3 -m e2e flags_production
+python3 -m e2e flags_production
 """
 
 import json
@@ -36,9 +36,28 @@ class Service:
     def post(self, member: Member, path: str, *headers: str, body: Any = None, protocol: str = "--http1.1") -> Answer:
         request = body or ({"name": "flags"} if path == GET else {})
         output = subprocess.run(
-            ["curl", "-sS", protocol, "--cacert", self.folder / "ca.crt", "--cert", self.folder / "tls.crt", "--key", self.folder / "tls.key",
-             *(f"-H{header}" for header in headers), "-d", json.dumps(request), "-w", "\n%{http_code}\n%header{conclave-stale-revision}",
-             member.client_url + path], text=True, capture_output=True, check=True, timeout=HANG_LIMIT_S).stdout
+            [
+                "curl",
+                "-sS",
+                protocol,
+                "--cacert",
+                self.folder / "ca.crt",
+                "--cert",
+                self.folder / "tls.crt",
+                "--key",
+                self.folder / "tls.key",
+                *(f"-H{header}" for header in headers),
+                "-d",
+                json.dumps(request),
+                "-w",
+                "\n%{http_code}\n%header{conclave-stale-revision}",
+                member.client_url + path,
+            ],
+            text=True,
+            capture_output=True,
+            check=True,
+            timeout=HANG_LIMIT_S,
+        ).stdout
         text, status, revision = output.rsplit("\n", 2)
         return Answer(int(status), json.loads(text), revision)
 
@@ -48,7 +67,7 @@ def certificates_name_users(cluster, app, stranger):
         assert app.post(member, ONE).body["value"] is False
         assert json.loads(app.post(member, GET).body["value"]) == FLAGS
     member = cluster.members[0]
-    assert app.post(member, "/v3/config/publish", body={"texts": {"flags": "{\"flags\": {}}"}}).status == 403
+    assert app.post(member, "/v3/config/publish", body={"texts": {"flags": '{"flags": {}}'}}).status == 403
     assert "user name is empty" in app.post(member, "/v3/kv/range", body={"key": "YQ=="}).body["message"]
     for path in (ONE, GET):
         assert stranger.post(member, path).status == 403

@@ -1,6 +1,6 @@
 """Feature flags with real processes: publishing, `conclavectl flag eval`, and OFREP over plain HTTP.
 
-    python3 -m e2e feature_flags
+python3 -m e2e feature_flags
 """
 
 import contextlib
@@ -33,8 +33,7 @@ FLAGS = {
 }
 
 
-def post(member: Member, path: str, body: Any = None, headers: dict[str, str] | None = None,
-         method: str = "POST") -> tuple[int, Any, Any]:
+def post(member: Member, path: str, body: Any = None, headers: dict[str, str] | None = None, method: str = "POST") -> tuple[int, Any, Any]:
     """Returns the status, the body and the headers of the response."""
     with contextlib.closing(member.http_connection()) as connection:
         connection.request(method, path, body if isinstance(body, bytes | None) else json.dumps(body), headers or {})
@@ -64,7 +63,9 @@ def publishing_agrees_with_readers(tool: Tool) -> None:
 
 def single_evaluation(member: Member) -> None:
     assert post(member, BULK + "/beta", {"context": {"groups": ["staff", "beta"]}})[:2] == (
-        200, {"key": "beta", "value": True, "variant": "on", "reason": "TARGETING_MATCH", "metadata": {"team": "web"}})
+        200,
+        {"key": "beta", "value": True, "variant": "on", "reason": "TARGETING_MATCH", "metadata": {"team": "web"}},
+    )
     for empty in (None, {}, {"context": None}):
         assert post(member, BULK + "/beta", empty)[1]["value"] is False
     assert post(member, BULK + "/beta", {}, {"Conclave-Layers": "absent, eu"})[1]["value"] is True
@@ -115,9 +116,26 @@ def documents_put_by_hand(tool: Tool, member: Member) -> None:
     text = "flags: {a: {variants: {old: 1, new: 2}, defaultVariant: %s}}"
     revision = json.loads(tool.run("put", "config/hand.yaml", text % "old", "-w", "json"))["header"]["revision"]
     # A stage that includes every instance.
-    tool.run("put", "config.stage/hand.yaml", json.dumps({
-        "documents": {"hand.yaml": text % "new"}, "author": "", "time": "", "reason": "", "version": 1, "base": revision,
-        "percent": 100, "below": 10000, "steps": [100], "bake_s": 300, "fail_percent": 5, "only": {}}))
+    tool.run(
+        "put",
+        "config.stage/hand.yaml",
+        json.dumps(
+            {
+                "documents": {"hand.yaml": text % "new"},
+                "author": "",
+                "time": "",
+                "reason": "",
+                "version": 1,
+                "base": revision,
+                "percent": 100,
+                "below": 10000,
+                "steps": [100],
+                "bake_s": 300,
+                "fail_percent": 5,
+                "only": {},
+            }
+        ),
+    )
     assert post(member, BULK + "/a", {}, hand)[1]["value"] == 1
 
 
@@ -149,8 +167,7 @@ def the_guides_commands(tool: Tool, member: Member) -> None:
     lines = [line for block in re.findall(r"```sh\n(.*?)```", page, re.S) for line in block.splitlines()]
     script = "\n".join(line for line in lines if line.startswith("conclavectl "))
     path = os.path.dirname(os.path.abspath(tool.program)) + os.pathsep + os.environ["PATH"]
-    subprocess.run(["sh", "-ec", script], cwd=tool.folder, env=tool.environment | {"PATH": path}, check=True,
-                   stdout=subprocess.DEVNULL, timeout=HANG_LIMIT_S)
+    subprocess.run(["sh", "-ec", script], cwd=tool.folder, env=tool.environment | {"PATH": path}, check=True, stdout=subprocess.DEVNULL, timeout=HANG_LIMIT_S)
     body, route = re.findall(r"curl -d '(.*)' http://[^/]*(/\S*)", page)[0]
     assert post(member, route, body.encode())[1] == json.loads(re.findall(r"```json\n(.*?)```", page, re.S)[1])
 
@@ -170,8 +187,7 @@ def permissions_limits_and_origins(tool: Tool, member: Member, audit: pathlib.Pa
         if role:
             tool.run("user", "grant-role", user, role)
     tool.run("auth", "enable")
-    ada, hasty, eve = (post(member, "/v3/auth/authenticate", {"name": user, "password": "secret"})[1]["token"]
-                       for user in ("ada", "hasty", "eve"))
+    ada, hasty, eve = (post(member, "/v3/auth/authenticate", {"name": user, "password": "secret"})[1]["token"] for user in ("ada", "hasty", "eve"))
     for header in ({"Authorization": f"Bearer {ada}"}, {"Authorization": f"bearer {ada}"}, {"X-API-Key": ada}):
         status, _, headers = post(member, BULK, {"context": {"email": "ada@private.example"}}, header)
         assert status == 200
@@ -193,6 +209,7 @@ def permissions_limits_and_origins(tool: Tool, member: Member, audit: pathlib.Pa
     def audited() -> list[Any]:
         records = map(json.loads, audit.read_text().split("\n")[:-1])
         return [each for each in records if each.get("user") == "ada" and each["method"].endswith("Flags/Evaluate")]
+
     wait_until(lambda: len(audited()) == 4, HANG_LIMIT_S, "the audit log has ada's evaluations")
     assert [each["outcome"] for each in audited()] == ["OK"] * 3 + ["PermissionDenied"], audited()
     assert audited()[0]["keys"] == [{"op": "get", "key": "config/flags"}], audited()
@@ -213,8 +230,7 @@ def main() -> int:
             command(tool)
         limits, audit = folder / "limits.yaml", folder / "audit.log"
         limits.write_text("limits: [{user: hasty, methods: [Flags], requests: 1/h}]\n")
-        flags = (f"--rate-limits-file={limits}", f"--audit-log={audit}", "--cors=https://shop.example", "--bcrypt-cost=4",
-                 "--io-lanes=1")
+        flags = (f"--rate-limits-file={limits}", f"--audit-log={audit}", "--cors=https://shop.example", "--bcrypt-cost=4", "--io-lanes=1")
         with Cluster(server, flags=flags) as cluster:
             permissions_limits_and_origins(Tool(CTL, cluster, folder), cluster.members[0], audit)
     return 0

@@ -1,6 +1,6 @@
 """Ten instances each of Python, Spring Boot and nginx get versions that fail 5 s after loading, on the production cluster.
 
-    python3 -m e2e config_fleets
+python3 -m e2e config_fleets
 """
 
 import contextlib
@@ -71,8 +71,9 @@ class Fleets(ServiceTest):
         return publisher.output()
 
     def render(self, file, port, *flags):
-        self.start("render", self.NAME, "--to", str(file), "--instance", str(port),
-                   "--health-check", f"curl -fsS --noproxy '*' 127.0.0.1:{port}", *flags).expect("wrote version 1")
+        self.start(
+            "render", self.NAME, "--to", str(file), "--instance", str(port), "--health-check", f"curl -fsS --noproxy '*' 127.0.0.1:{port}", *flags
+        ).expect("wrote version 1")
 
     def check_fleet(self, prepare, on_due=None):
         """`prepare` gets the folder and the port of an instance, and returns its command."""
@@ -88,8 +89,7 @@ class Fleets(ServiceTest):
 
         def wait_for_all(mode, version):
             wait_until(lambda: all(each.mode == mode for each in fleet), 2 * HANG_LIMIT_S, f"all services to be {mode}")
-            wait_until(lambda: [(each["state"], each["version"]) for each in self.instances()] == [("applied", version)] * 10,
-                       HANG_LIMIT_S, "all reports")
+            wait_until(lambda: [(each["state"], each["version"]) for each in self.instances()] == [("applied", version)] * 10, HANG_LIMIT_S, "all reports")
 
         wait_for_all("good", 1)
         for mode in ("sick", "crash"):

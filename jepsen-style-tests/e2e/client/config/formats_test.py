@@ -22,8 +22,15 @@ def value(tool, name, *words):
 def guide_works_on_an_empty_store(tool):
     script = pages.commands(pages.REFERENCE, "Formats", "Templates")
     script = f'conclavectl() {{ "$PROGRAM" "$@"; }}\n{script}'
-    done = subprocess.run(["bash", "-e", "-c", script], cwd=tool.folder, text=True, capture_output=True, check=False,
-                          env=tool.environment | {"PROGRAM": os.path.abspath(tool.program)}, timeout=HANG_LIMIT_S)
+    done = subprocess.run(
+        ["bash", "-e", "-c", script],
+        cwd=tool.folder,
+        text=True,
+        capture_output=True,
+        check=False,
+        env=tool.environment | {"PROGRAM": os.path.abspath(tool.program)},
+        timeout=HANG_LIMIT_S,
+    )
     assert done.returncode == 0, done.stdout + done.stderr
     assert re.findall(r"^\d+$", done.stdout, re.M) == ["5433", "2", "20"], done.stdout
     assert value(tool, "app.toml", "/db", "--layers", "eu") == {"host": "10", "port": "auto", "replicas": ["beta", "gamma"]}
@@ -32,8 +39,12 @@ def guide_works_on_an_empty_store(tool):
 
 
 def set_keeps_comments_and_types(tool):
-    files = {"a.yaml": "# why\nv: '1.9' # old\n", "a.jsonc": '// why\n{"v": "1.9",}\n', "a.properties": "# why\nv = 1.9\n",
-             ".env.production": "# why\nexport v=1.9\n"}
+    files = {
+        "a.yaml": "# why\nv: '1.9' # old\n",
+        "a.jsonc": '// why\n{"v": "1.9",}\n',
+        "a.properties": "# why\nv = 1.9\n",
+        ".env.production": "# why\nexport v=1.9\n",
+    }
     for name, text in files.items():
         tool.run("config", "publish", tool.file(name, text))
         tool.run("config", "set", name, "/v", "1.10")
@@ -112,8 +123,13 @@ def render_warns_about_a_dotted_key(tool):
 
 
 def properties_arrive_in_any_encoding(tool):
-    tool.run("config", "publish", tool.file("f.properties", b"a=M\xfcnchen\n"), tool.file("f@eu.properties", b"b=K\xf6ln\n"),
-             tool.file("g.properties", "a=München\n".encode()))
+    tool.run(
+        "config",
+        "publish",
+        tool.file("f.properties", b"a=M\xfcnchen\n"),
+        tool.file("f@eu.properties", b"b=K\xf6ln\n"),
+        tool.file("g.properties", "a=München\n".encode()),
+    )
     assert rendered(tool, "f.properties", "out.properties", "--layers", "eu") == (b"a=M\\u00fcnchen\nb=K\\u00f6ln\n", [])
     text, (warning,) = rendered(tool, "g.properties", "out.properties")
     assert text == "a=München\n".encode() and "Latin-1" in warning

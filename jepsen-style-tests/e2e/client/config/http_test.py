@@ -37,8 +37,7 @@ def the_guide_works(cluster, tool):
     assert json.loads(tool.run("config", "get", "checkout", "--layers", "eu")) == {"currency": "EUR", "per_second": 20}
     assert call(cluster.members[0], "history", {"name": "checkout", "skip_documents": True})["versions"][0]["abandoned"]
     assert call(cluster.members[0], "check", {"name": "checkout", "document": '{"port": 80,}', "schema": "{}"})["faults"]
-    masked = call(cluster.members[0], "mask", {"schema": '{"properties": {"pin": {"writeOnly": true}}}',
-                                               "after": {"door": "pin=4711"}, "after_format": "env"})
+    masked = call(cluster.members[0], "mask", {"schema": '{"properties": {"pin": {"writeOnly": true}}}', "after": {"door": "pin=4711"}, "after_format": "env"})
     assert "4711" not in masked["after"]["door"], masked
 
 
@@ -64,8 +63,18 @@ def only_mask_hides_secrets(cluster):
     call(member, "publish", {"texts": {"door.env": "pin=4711\n"}, "schemas": {"door.env": schema}})
     got = call(member, "get", {"name": "door.env"})
     assert (got["documents"], got["value"]) == ({"door.env": "pin=4711\n"}, '{"pin":"4711"}'), got
-    masked = call(member, "mask", {"schema": schema, "before": got["documents"], "after": {"door.env": "pin=4712\n"},
-                                   "before_format": "env", "after_format": "env", "value": got["value"]})
+    masked = call(
+        member,
+        "mask",
+        {
+            "schema": schema,
+            "before": got["documents"],
+            "after": {"door.env": "pin=4712\n"},
+            "before_format": "env",
+            "after_format": "env",
+            "value": got["value"],
+        },
+    )
     assert masked["has_secrets"] and masked["value"] == '{"pin":"<masked secret>"}', masked
     assert (masked["before"], masked["after"]) == ({"door.env": "pin=<masked secret>\n"}, {"door.env": "pin=<masked secret, changed>\n"})
     assert "has_secrets" not in call(member, "mask", {"schema": "{}"})
@@ -163,7 +172,12 @@ def users_are_recorded_audited_and_limited(folder):
         call(member, "publish", request, 429, Authorization=token)
         versions = call(member, "history", {"name": "app"}, Authorization=token)["versions"]
         assert [(each["author"], each.get("user")) for each in versions] == [
-            ("bob", "bob"), ("typed", "web"), ("typed", "bob"), ("typed", "ada"), ("typed", None)], versions
+            ("bob", "bob"),
+            ("typed", "web"),
+            ("typed", "bob"),
+            ("typed", "ada"),
+            ("typed", None),
+        ], versions
 
         def audited():
             lines = (folder / "audit.log").read_text().split("\n")[:-1]

@@ -41,8 +41,34 @@ class RandomText:
 class RandomYaml(RandomText):
     KEYS = ("a", "b", "z", "404", "no", "'k k'")
     # YAML 1.1 and 1.2 disagree about many of these.
-    SCALARS = ("no", "On", "'no'", '"yes"', "0.00001", "1e3", "1.0e+3", "1_000", "0o14", "0x1F", "0b11", "12:30:45", "2026-01-02", "1.10",
-               "true", "null", "~", "/users/**", "two words", "grün", "'it''s'", '"a\\tb #c"', "!!str 12", "!!float 1", "''", "-7")
+    SCALARS = (
+        "no",
+        "On",
+        "'no'",
+        '"yes"',
+        "0.00001",
+        "1e3",
+        "1.0e+3",
+        "1_000",
+        "0o14",
+        "0x1F",
+        "0b11",
+        "12:30:45",
+        "2026-01-02",
+        "1.10",
+        "true",
+        "null",
+        "~",
+        "/users/**",
+        "two words",
+        "grün",
+        "'it''s'",
+        '"a\\tb #c"',
+        "!!str 12",
+        "!!float 1",
+        "''",
+        "-7",
+    )
 
     def __init__(self, rng, is_layer):
         super().__init__(rng, is_layer)
@@ -86,13 +112,19 @@ class RandomYaml(RandomText):
         if depth > 0 and self.chance(0.2):
             return self.anchored("\n" + "".join(f"{inner}-{self.block(depth - 1, inner)}" for _ in range(self.rng.randint(1, 2))))
         if self.chance(0.25):
-            return self.anchored(self.rng.choice([f" {style}\n{inner}one\n{inner}two: #\n" for style in ("|", "|-", ">", "|+")] +
-                                                 [f" one\n{inner}two\n", " a, [b]?\n", " http://h:1/?q\n", "\n" * (not self.is_layer) or " ~\n"]))
+            return self.anchored(
+                self.rng.choice(
+                    [f" {style}\n{inner}one\n{inner}two: #\n" for style in ("|", "|-", ">", "|+")]
+                    + [f" one\n{inner}two\n", " a, [b]?\n", " http://h:1/?q\n", "\n" * (not self.is_layer) or " ~\n"]
+                )
+            )
         return self.flow(min(depth, 2)) + self.comment() + "\n"
 
     def entries(self, depth, margin):
-        return "".join(f"{'' if margin else self.comment_line()}{margin}{key}:" +
-                       (self.merged() + "\n" if key == "<<" else self.block(depth, margin)) for key in self.keys(1 if margin else 3))
+        return "".join(
+            f"{'' if margin else self.comment_line()}{margin}{key}:" + (self.merged() + "\n" if key == "<<" else self.block(depth, margin))
+            for key in self.keys(1 if margin else 3)
+        )
 
     def text(self):
         return self.rng.choice(["", "---\n"]) + self.entries(3, "")
@@ -100,8 +132,23 @@ class RandomYaml(RandomText):
 
 class RandomToml(RandomText):
     KEYS = ("a", "b", "z", "404", '"k.k"')
-    SCALARS = ("1_000", "0x1F", "1e-5", "1.0", "true", "2026-01-02", "2026-01-02 03:04:05Z", "07:32:00", '"2026-01-02"', "'C:\\x'",
-               '"a # ]"', '"""\none\n[two]"""', '"grün"', "[\n  1, # one\n  2,\n]", "[]")
+    SCALARS = (
+        "1_000",
+        "0x1F",
+        "1e-5",
+        "1.0",
+        "true",
+        "2026-01-02",
+        "2026-01-02 03:04:05Z",
+        "07:32:00",
+        '"2026-01-02"',
+        "'C:\\x'",
+        '"a # ]"',
+        '"""\none\n[two]"""',
+        '"grün"',
+        "[\n  1, # one\n  2,\n]",
+        "[]",
+    )
 
     def key(self, key):
         return self.rng.choice([key, key, f"'{key}'", f'"\\u{ord(key[0]):04x}{key[1:]}"']) if key.isalnum() else key
@@ -142,20 +189,48 @@ class RandomToml(RandomText):
 
 
 class RandomEnv(RandomText):
-    VALUES = ("1", "false", "two words", "pa$$word", "'pa$$word'", '"pa$$word"', '"a\\$b"', '"a\\nb"', "'a\\nb'", '"one\ntwo"', "a#b", "''",
-              '"a # b"', '"it\'s"', "grün", "${HOME}/x", "a=b", "")
+    VALUES = (
+        "1",
+        "false",
+        "two words",
+        "pa$$word",
+        "'pa$$word'",
+        '"pa$$word"',
+        '"a\\$b"',
+        '"a\\nb"',
+        "'a\\nb'",
+        '"one\ntwo"',
+        "a#b",
+        "''",
+        '"a # b"',
+        '"it\'s"',
+        "grün",
+        "${HOME}/x",
+        "a=b",
+        "",
+    )
 
     def line(self):
         value = self.rng.choice(self.VALUES)
-        return (self.comment_line() + self.rng.choice(["", "", "export "]) + self.rng.choice("ABCDEZ") + self.rng.choice(["=", "=", " = "]) +
-                value + (self.comment() if value else "") + "\n")
+        return (
+            self.comment_line()
+            + self.rng.choice(["", "", "export "])
+            + self.rng.choice("ABCDEZ")
+            + self.rng.choice(["=", "=", " = "])
+            + value
+            + (self.comment() if value else "")
+            + "\n"
+        )
 
     def text(self):
         return "".join(self.line() for _ in range(self.rng.randint(1, 6)))
 
 
-FORMATS = {"yaml": (RandomYaml, yaml.safe_load), "toml": (RandomToml, tomllib.loads),
-           "env": (RandomEnv, lambda text: dict(dotenv.dotenv_values(stream=io.StringIO(text), interpolate=False)))}
+FORMATS = {
+    "yaml": (RandomYaml, yaml.safe_load),
+    "toml": (RandomToml, tomllib.loads),
+    "env": (RandomEnv, lambda text: dict(dotenv.dotenv_values(stream=io.StringIO(text), interpolate=False))),
+}
 
 
 def patched(value, layer):

@@ -1,6 +1,6 @@
 """The safeguards of `config apply`, and what the `config` commands say about likely mistakes.
 
-    python3 -m e2e config_mistakes [TEST ...]
+python3 -m e2e config_mistakes [TEST ...]
 """
 
 import json
@@ -24,15 +24,31 @@ class FolderTest(commands_test.StoreTest):
         before = self.revision()
         said = self.apply(*words, status=1)
         self.assertEqual(self.revision(), before)
-        return said[said.index("Error: "):]
+        return said[said.index("Error: ") :]
 
     def stage(self, name, documents, **fields):
         """Leaves a rollout that no controller runs, as an earlier release does."""
         document = json.loads(self.tool.run("get", f"config/{name}", "-w", "json"))["kvs"][0]
         version = json.loads(self.config("history", name, "-w", "json"))[0]["version"] + 1
-        self.tool.run("put", f"config.stage/{name}", json.dumps({
-            "documents": documents, "time": "2026-01-01T00:00:00Z", "version": version, "base": document["mod_revision"],
-            "percent": 10, "below": 1000, "steps": [10], "bake_s": 300, "fail_percent": 5, "only": {}} | fields))
+        self.tool.run(
+            "put",
+            f"config.stage/{name}",
+            json.dumps(
+                {
+                    "documents": documents,
+                    "time": "2026-01-01T00:00:00Z",
+                    "version": version,
+                    "base": document["mod_revision"],
+                    "percent": 10,
+                    "below": 1000,
+                    "steps": [10],
+                    "bake_s": 300,
+                    "fail_percent": 5,
+                    "only": {},
+                }
+                | fields
+            ),
+        )
 
     def abandon(self, name, documents):
         self.stage(name, documents)
@@ -47,8 +63,11 @@ class AbandonedTest(FolderTest):
             self.abandon("app.yaml", {"app.yaml": text})
         self.config("set", "app.yaml", "/later", "1")
         self.file("git/other.json", {})
-        for text, found in (("# why\nhosts:\n- a\nn: 1\ndb: 'hunter2'\n", "version 2 (/db)"), ("{db: good, n: 2.0, hosts: [a], x: 1}", "version 3 (/n)"),
-                            ("{db: good, n: 1, hosts: [c, a, b]}", "version 4 (/hosts)")):
+        for text, found in (
+            ("# why\nhosts:\n- a\nn: 1\ndb: 'hunter2'\n", "version 2 (/db)"),
+            ("{db: good, n: 2.0, hosts: [a], x: 1}", "version 3 (/n)"),
+            ("{db: good, n: 1, hosts: [c, a, b]}", "version 4 (/hosts)"),
+        ):
             self.file("git/app.yaml", text)
             error = self.refused()
             self.assertIn(f"app.yaml repeats the change of {found}, whose rollout was abandoned", error)
@@ -210,11 +229,14 @@ class EmergencyTest(FolderTest):
         self.publish("git/app.json", {"on": True})
         entry = {"time": "2026-01-01T00:00:00Z", "documents": {"app": '{"on":false}'}}
         abandoned = entry | {"documents": {"app": '{"on":true,"n":1}'}, "abandoned": "emergency change by ada"}
-        puts = {"config/app": '{"on":false}', "config.log/app": "3", "config.log/app@0000000002": json.dumps(abandoned),
-                "config.log/app@0000000003": json.dumps(entry)}
+        puts = {
+            "config/app": '{"on":false}',
+            "config.log/app": "3",
+            "config.log/app@0000000002": json.dumps(abandoned),
+            "config.log/app@0000000003": json.dumps(entry),
+        }
         script = "\n" + "".join(f"put {key} {json.dumps(value)}\n" for key, value in puts.items()) + "\n\n"
-        subprocess.run([self.tool.program, "txn"], input=script, text=True, env=self.tool.environment, check=True,
-                                     capture_output=True, timeout=HANG_LIMIT_S)
+        subprocess.run([self.tool.program, "txn"], input=script, text=True, env=self.tool.environment, check=True, capture_output=True, timeout=HANG_LIMIT_S)
         self.assertIn("emergency change of version 3", self.refused())
 
 
@@ -240,8 +262,7 @@ class ApplyFlagsTest(FolderTest):
         self.assertIn("cannot change the schema", self.apply(*AT_ONCE, status=3))
         self.file("git/app.schema.json", {})
         self.assertIn("Dry run: 1 to change", self.apply(*AT_ONCE, "--dry-run"))
-        self.assertEqual(json.loads(self.apply(*AT_ONCE, "--prune", "-w", "json")),
-                         [{"name": "app", "version": 2, "changed": True, "rollout": "completed"}])
+        self.assertEqual(json.loads(self.apply(*AT_ONCE, "--prune", "-w", "json")), [{"name": "app", "version": 2, "changed": True, "rollout": "completed"}])
         with self.tool.start("config", "watch", "app", "--instance", "a", "--", "grep", "2") as reader:
             try:
                 read_until(reader, '"n":2')
@@ -279,12 +300,28 @@ class WarningsTest(commands_test.StoreTest):
         self.assertIn('under the name "checkout"', self.publish("checkout.json", {"n": 1}))
         self.assertIn('under the name "shop.toml"', self.publish("shop.toml", "n = 1"))
         self.assertEqual(self.publish("shop.toml", "n = 2"), "shop.toml has version 2 now\n")
-        for command, *words in (("get",), ("get", "--version", "1"), ("set", "/n", "1"), ("diff",), ("diff", "1", "2"), ("history",),
-                                ("rollback",), ("status",), ("resume",), ("delete",), ("schema",)):
+        for command, *words in (
+            ("get",),
+            ("get", "--version", "1"),
+            ("set", "/n", "1"),
+            ("diff",),
+            ("diff", "1", "2"),
+            ("history",),
+            ("rollback",),
+            ("status",),
+            ("resume",),
+            ("delete",),
+            ("schema",),
+        ):
             self.assertIn('do you mean "checkout"', self.config(command, "checkout.json", *words, status=1), command)
         self.assertIn('do you mean "shop.toml"', self.publish("shop@eu.json", {}, status=1))
-        for words in (("list", "chekout"), ("grant", "chekout", "--reader", "r", "--dry-run"), ("schema", "chekout", self.file("s.json", {})),
-                      ("publish", self.file("checkout.yaml", "n: 1"), "--dry-run"), ("validate", "team/checkout=" + self.file("a.json", {}))):
+        for words in (
+            ("list", "chekout"),
+            ("grant", "chekout", "--reader", "r", "--dry-run"),
+            ("schema", "chekout", self.file("s.json", {})),
+            ("publish", self.file("checkout.yaml", "n: 1"), "--dry-run"),
+            ("validate", "team/checkout=" + self.file("a.json", {})),
+        ):
             self.assertIn('do you mean "checkout"', self.config(*words), words)
         self.publish("shard1.json", {})
         self.assertNotIn("Warning", self.publish("shard2.json", {}))
@@ -358,10 +395,12 @@ class WarningsTest(commands_test.StoreTest):
     def test_warns_about_flags_without_effect(self):
         document = self.file("app.json", {"n": 1})
         self.config("publish", document, self.file("app@a.json", {}), self.file("app@b.json", {}))
-        for words, warning in ((("get", "app", "--layers", "a", "--layers", "b"), "--layers is given 2 times"),
-                               (("grant", "app", "--reader", "a", "--reader", "b", "--dry-run"), "--reader is given 2 times"),
-                               (("grant", "team/", "--reader", "a", "--dry-run"), "without --prefix"),
-                               (("validate", document, "--schema", ""), "--schema has an empty value"),
-                               (("get", "app", "--hex"), "--hex has no effect"),
-                               (("diff", "app", document, "-w", "json"), "-w json has no effect")):
+        for words, warning in (
+            (("get", "app", "--layers", "a", "--layers", "b"), "--layers is given 2 times"),
+            (("grant", "app", "--reader", "a", "--reader", "b", "--dry-run"), "--reader is given 2 times"),
+            (("grant", "team/", "--reader", "a", "--dry-run"), "without --prefix"),
+            (("validate", document, "--schema", ""), "--schema has an empty value"),
+            (("get", "app", "--hex"), "--hex has no effect"),
+            (("diff", "app", document, "-w", "json"), "-w json has no effect"),
+        ):
             self.assertIn("Warning: " + warning, self.config(*words))

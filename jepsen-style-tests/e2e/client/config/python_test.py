@@ -74,8 +74,10 @@ class Quick(ServiceTest):
 
     def test_a_forked_worker_gets_changes_and_does_not_hide_the_death_of_its_parent(self):
         self.publish(1)
-        service = self.python("c = conclave.config('checkout'); end = time.time() + 99\nif os.fork(): time.sleep(999)\nprint('forked')\n"
-                              "while c.value != 2 and time.time() < end: time.sleep(0.01)\nprint('worker has', c.value)")
+        service = self.python(
+            "c = conclave.config('checkout'); end = time.time() + 99\nif os.fork(): time.sleep(999)\nprint('forked')\n"
+            "while c.value != 2 and time.time() < end: time.sleep(0.01)\nprint('worker has', c.value)"
+        )
         service.expect("forked")
         [helper] = [pid for pid in children_of(service.pid) if pathlib.Path(f"/proc/{pid}/comm").read_text() == "conclavectl\n"]
         service.kill()
@@ -85,23 +87,28 @@ class Quick(ServiceTest):
 
     def test_a_child_of_multiprocessing_leaves_in_good_order(self):
         self.publish(1)
-        self.python("import multiprocessing; c = conclave.config('checkout')\ndef work():\n    while c.value != 2: time.sleep(0.01)\n"
-                    "multiprocessing.Process(target=work).start(); time.sleep(999)")
+        self.python(
+            "import multiprocessing; c = conclave.config('checkout')\ndef work():\n    while c.value != 2: time.sleep(0.01)\n"
+            "multiprocessing.Process(target=work).start(); time.sleep(999)"
+        )
         wait_until(lambda: len(self.instances()) == 2, HANG_LIMIT_S, "both processes to report")
         self.publish(2)
         self.program(CTL, "watch", "--prefix", "config.seen/", "--rev", "1").expect('"left"')
 
     def test_the_old_value_returns_while_the_health_function_blocks(self):
         self.publish(0)
-        service = self.python("seen = [0]\nconclave.config('checkout', health=lambda: time.sleep(seen[-1]), health_retries=1,\n"
-                              "    on_change=lambda _, new: (seen.append(new), print(seen))); time.sleep(999)")
+        service = self.python(
+            "seen = [0]\nconclave.config('checkout', health=lambda: time.sleep(seen[-1]), health_retries=1,\n"
+            "    on_change=lambda _, new: (seen.append(new), print(seen))); time.sleep(999)"
+        )
         self.wait_state("applied", 1)
         self.publish(999, *ONE_STAGE, status=1)
         service.expect("[0, 999, 0]")
 
     def test_an_unexpected_line_is_an_error(self):
-        done = subprocess.run([CTL, "config", "reader", "checkout"], env=self.tool.environment, input="hello\n", text=True,
-                              capture_output=True, timeout=HANG_LIMIT_S, check=False)
+        done = subprocess.run(
+            [CTL, "config", "reader", "checkout"], env=self.tool.environment, input="hello\n", text=True, capture_output=True, timeout=HANG_LIMIT_S, check=False
+        )
         self.assertRegex(done.stdout, r"(?s)^ready 1\n.*error unexpected%20line")
 
 

@@ -1,6 +1,6 @@
 """The `config` commands work for a user whose rate limit is below the number of requests that one command sends.
 
-    python3 -m e2e config_rate_limits [TEST ...]
+python3 -m e2e config_rate_limits [TEST ...]
 """
 
 import os
@@ -77,8 +77,20 @@ class RateLimitTest(unittest.TestCase):
         os.mkdir(self.folder / "git")
         file = tool.file("git/app.json", {"n": 1})
         schema = tool.file("schema", {"type": "object"})
-        for command in (f"apply {self.folder}/git", f"schema app {schema}", f"validate {file}", "set app /n 2", "edit app --yes", "get app",
-                        "diff app 1 1", "history app", "list", "status app", "rollback app 1", f"publish {file} --dry-run"):
+        for command in (
+            f"apply {self.folder}/git",
+            f"schema app {schema}",
+            f"validate {file}",
+            "set app /n 2",
+            "edit app --yes",
+            "get app",
+            "diff app 1 1",
+            "history app",
+            "list",
+            "status app",
+            "rollback app 1",
+            f"publish {file} --dry-run",
+        ):
             tool.run("config", *command.split(), VISUAL="sed -i s/2/3/")
         self.assertIn("all instances take it now", publish(tool, "app", {"n": 4}, "--stages", "10,50", "--bake", "0s", "--force"))
         self.assertIn("is deleted", tool.run("config", "delete", "app"))

@@ -40,14 +40,17 @@ def commands(tool: Tool) -> None:
     tool.run("config", "rollback", "shop", "-m", "too much")
     assert json.loads(tool.run("config", "get", "shop")) == {"max": 5, "mode": "plain"}
     history = json.loads(tool.run("config", "history", "shop", "-w", "json"))
-    assert [(each["version"], each["reason"], each["restores"]) for each in history] == [
-        (3, "too much", 1), (2, "more", 0), (1, "first", 0)], history
+    assert [(each["version"], each["reason"], each["restores"]) for each in history] == [(3, "too much", 1), (2, "more", 0), (1, "first", 0)], history
     flags = {"flags": {"new": {"state": "ENABLED", "variants": {"on": True}, "defaultVariant": "on", "targeting": {"shell": ["ls"]}}}}
     refused = tool.run("config", "publish", tool.file("flags.json", json.dumps(flags, indent=1)), status=3)
     assert re.search(r"flags:\d+: /flags/new/targeting.*shell", refused), refused
     # As people save files.
-    for name, text in (("lines", '{"a": 1,\r\n "b": "ü"}\r\n'.encode()), ("mark", b'\xef\xbb\xbf{"a": 1, "b": "\xc3\xbc"}'),
-                       ("wide", '{"a": 1, "b": "ü"}'.encode("utf-16")), ("limits.yaml", "a: 1\nb: ü\n".encode())):
+    for name, text in (
+        ("lines", '{"a": 1,\r\n "b": "ü"}\r\n'.encode()),
+        ("mark", b'\xef\xbb\xbf{"a": 1, "b": "\xc3\xbc"}'),
+        ("wide", '{"a": 1, "b": "ü"}'.encode("utf-16")),
+        ("limits.yaml", "a: 1\nb: ü\n".encode()),
+    ):
         tool.run("config", "publish", tool.file(name if "." in name else name + ".json", text))
         assert json.loads(tool.run("config", "get", name, "-w", "json")) == {"a": 1, "b": "ü"}, name
     print("an operator's commands", flush=True)
@@ -64,7 +67,7 @@ def editing(tool: Tool) -> None:
     late = tool.run("config", "edit", "shop", "-y", EDITOR=f"sh -c '{other} \"$1\"' sh", status=1)
     assert "by ada (faster)" in late, late
     kept = re.search(r"Your text is in (\S+)", late)
-    assert kept and '9' in pathlib.Path(kept[1]).read_text(), late
+    assert kept and "9" in pathlib.Path(kept[1]).read_text(), late
     assert tool.run("config", "get", "shop", "/max") == "8\n"
     print("two editors at once", flush=True)
 
@@ -73,12 +76,22 @@ def texts_stay_texts(tool: Tool) -> None:
     """Control characters and markup are shown, in whatever people can write."""
     nasty = "\x1b[2J<b>$(reboot)\x07"
     tool.run("config", "publish", tool.file("nasty.json", {"text": nasty}), "-m", nasty, "--author", nasty)
-    history = subprocess.run(["script", "-qec", f"{tool.program} config history nasty", "/dev/null"], text=True,
-                             stdout=subprocess.PIPE, env=tool.environment | {"TERM": "xterm", "NO_COLOR": "1"}, check=True)
+    history = subprocess.run(
+        ["script", "-qec", f"{tool.program} config history nasty", "/dev/null"],
+        text=True,
+        stdout=subprocess.PIPE,
+        env=tool.environment | {"TERM": "xterm", "NO_COLOR": "1"},
+        check=True,
+    )
     assert "\x1b" not in history.stdout and "<b>$(reboot)" in history.stdout, history.stdout
     bad = tool.file("bad.json", '{"\\u001b[2J": 1, "\\u001b[2J": 2}')
-    refused = subprocess.run(["script", "-qec", f"{tool.program} config publish {bad}; true", "/dev/null"], text=True,
-                             stdout=subprocess.PIPE, env=tool.environment | {"TERM": "xterm", "NO_COLOR": "1"}, check=True)
+    refused = subprocess.run(
+        ["script", "-qec", f"{tool.program} config publish {bad}; true", "/dev/null"],
+        text=True,
+        stdout=subprocess.PIPE,
+        env=tool.environment | {"TERM": "xterm", "NO_COLOR": "1"},
+        check=True,
+    )
     assert "\x1b" not in refused.stdout and "Error:" in refused.stdout, refused.stdout
     assert json.loads(tool.run("config", "get", "nasty"))["text"] == nasty
     print("texts stay texts", flush=True)
@@ -88,8 +101,13 @@ def pages(tool: Tool, examples: str) -> None:
     """The code that the pages show runs, and the reader in Python sees what the library sees."""
     for program in ("snippets", "config_snippets", "flag_snippets"):
         arguments = [str(tool.folder / "cache")] if program == "config_snippets" else []
-        subprocess.run([f"{examples}/{program}", tool.endpoints, *arguments], check=True, stdout=subprocess.DEVNULL, timeout=HANG_LIMIT_S,
-                       env=os.environ | {"CONCLAVECTL": CTL})
+        subprocess.run(
+            [f"{examples}/{program}", tool.endpoints, *arguments],
+            check=True,
+            stdout=subprocess.DEVNULL,
+            timeout=HANG_LIMIT_S,
+            env=os.environ | {"CONCLAVECTL": CTL},
+        )
     page = (REPOSITORY / "docs/reference/configuration-formats.md").read_text()
     code = re.findall(r"^```python\n(.*?)^```$", page, re.DOTALL | re.M)
     assert len(code) == 1 and code[0].count("\n") <= 50
@@ -97,8 +115,7 @@ def pages(tool: Tool, examples: str) -> None:
     exec(code[0], module)  # noqa: S102
     host, port = tool.endpoints.split(",")[0].rsplit(":", 1)
     store = module["etcd3"].client(host=host.removeprefix("http://"), port=int(port))
-    tool.run("config", "publish", tool.file("p.json", {"a": {"b": 1, "c": 2}, "d": None}),
-             tool.file("p@eu.json", {"a": {"b": None, "e": [1]}}))
+    tool.run("config", "publish", tool.file("p.json", {"a": {"b": 1, "c": 2}, "d": None}), tool.file("p@eu.json", {"a": {"b": None, "e": [1]}}))
     wanted = json.loads(tool.run("config", "get", "p", "--layers", "eu", "-w", "json"))
     assert module["read"](store, "p", ["eu"]) == wanted == {"a": {"c": 2, "e": [1]}, "d": None}
     # In a roll-out both must draw the same instances: the library's say so in the store.
@@ -120,8 +137,7 @@ def service(tool: Tool, cluster: Cluster, examples: str) -> None:
     tool.run("config", "publish", tool.file("limits.json", {"per_second": 1}))
 
     def start() -> subprocess.Popen:
-        return subprocess.Popen([f"{examples}/limits", tool.endpoints, "one", str(tool.folder / "cache")], text=True,
-                                stdout=subprocess.PIPE)
+        return subprocess.Popen([f"{examples}/limits", tool.endpoints, "one", str(tool.folder / "cache")], text=True, stdout=subprocess.PIPE)
 
     def serves(process: subprocess.Popen, limit: int) -> None:
         # The limits are small because a busy machine lets the example make only a few requests a second.
@@ -159,13 +175,17 @@ def service(tool: Tool, cluster: Cluster, examples: str) -> None:
 def roll_out(tool: Tool, examples: str) -> None:
     """A version that its readers refuse is given up, though its conductor is killed."""
     tool.run("config", "publish", tool.file("limits.json", {"per_second": 1}))
-    services = [subprocess.Popen([f"{examples}/limits", tool.endpoints, f"host{number}", str(tool.folder / f"cache{number}")],
-                                 stdout=subprocess.DEVNULL) for number in range(3)]
+    services = [
+        subprocess.Popen([f"{examples}/limits", tool.endpoints, f"host{number}", str(tool.folder / f"cache{number}")], stdout=subprocess.DEVNULL)
+        for number in range(3)
+    ]
     others: list[subprocess.Popen] = []
     try:
+
         def states() -> list[str]:
             status = json.loads(tool.run("config", "status", "limits", "-w", "json"))
             return [each["state"] for each in status["instances"]]
+
         wait_until(lambda: states() == 3 * ["applied"], HANG_LIMIT_S, "all run the version in force")
         # Each of them refuses 0. They are paused so that the roll-out cannot end before its conductor is killed.
         for process in services:
@@ -199,6 +219,7 @@ def main(arguments: argparse.Namespace) -> int:
 
     def give_up(*_: object) -> None:
         raise TimeoutError("not within the time limit")
+
     signal.signal(signal.SIGALRM, give_up)
     with tempfile.TemporaryDirectory() as folder, Cluster(Binary.of(SERVER), size=3) as cluster:
         tool = Tool(CTL, cluster, pathlib.Path(folder))

@@ -136,8 +136,15 @@ class Sources(RenderTest):
         self.assertIn("the key k.bin.value as JSON", self.render("--group", "k", "--to", "-", status=3))
 
     def test_a_source_that_cannot_be_read_is_not_empty(self):
-        for command in ("put k/a 1", "user add root:root", "user grant-role root root", "user add web:web", "role add web",
-                        "user grant-role web web", "auth enable"):
+        for command in (
+            "put k/a 1",
+            "user add root:root",
+            "user grant-role root root",
+            "user add web:web",
+            "role add web",
+            "user grant-role web web",
+            "auth enable",
+        ):
             self.tool.run(*command.split())
         words = ("--prefix", "k/", "--file", self.tool.file("t", "{{k | json}}") + ":out", "--user", "web:web")
         for once in ((), ("--once",)):
@@ -146,6 +153,7 @@ class Sources(RenderTest):
 
         def as_root(command):
             self.tool.run(*command.split(), "--user", "root:root")
+
         as_root("role grant-permission web --prefix read k/")
         render = self.start("config", "render", *words)
         self.wait_text('{"a":"1"}')
@@ -183,12 +191,20 @@ class Sources(RenderTest):
         self.publish({"n": 1})
         self.tool.run("config", "publish", self.tool.file("app@prod.json", {"n": 2}))
         self.tool.file("t", "x")
-        for words, message in (("--prefix k/ --file t:out --layers eu", "need the name"), ("--prefix k/ --to out app", "only a template"),
-                               ("--prefix k/ --group a/k --to out", "two sources"), ("--group web/ --to out", "final /"),
-                               ("app --file t:out --file t:./out", "same file"), ("app --file t", "TEMPLATE:TARGET"),
-                               ("app --to - --reload true", "only prints"), ("app --to out --show-secrets", "--dry-run"),
-                               ("app --to out --debounce-max 1", "needs --debounce"), ("app --to out --owner no-such-user", "no user"),
-                               ("app --file t:out --template t", "needs --to"), ("app --template t --to ./t", "overwrite a template")):
+        for words, message in (
+            ("--prefix k/ --file t:out --layers eu", "need the name"),
+            ("--prefix k/ --to out app", "only a template"),
+            ("--prefix k/ --group a/k --to out", "two sources"),
+            ("--group web/ --to out", "final /"),
+            ("app --file t:out --file t:./out", "same file"),
+            ("app --file t", "TEMPLATE:TARGET"),
+            ("app --to - --reload true", "only prints"),
+            ("app --to out --show-secrets", "--dry-run"),
+            ("app --to out --debounce-max 1", "needs --debounce"),
+            ("app --to out --owner no-such-user", "no user"),
+            ("app --file t:out --template t", "needs --to"),
+            ("app --template t --to ./t", "overwrite a template"),
+        ):
             self.assertIn(message, self.render(*words.split(), status=128))
         self.assertRegex(self.render("app", "--layers", "prdo", "--to", "out", "--once"), 'no layer "prdo".*prod')
         self.assertIn("repeat --file", self.render("app", "--to", "a", "--to", "b", "--once", status=128))
@@ -207,31 +223,48 @@ class Templates(RenderTest):
         self.publish({"n": 1})
         self.tool.run("put", "web/a", "1")
         self.tool.file("other", "{{web | length}}")
-        for template, words, message in (("{{web.a | default 0}}", "--prefix web", "misses its key"),
-                                         ("{{#web}}{{#a}}x{{/a}}{{/web}}", "--prefix web", "misses its key"),
-                                         ("web {{#wbe}}x{{/wbe}}", "--group web", "which are: web"),
-                                         ("{{#web}}x{{/web}}\n", "--group web=wbe", "would become blank"),
-                                         ("{{#if wbe}}x{{/if}}\n", "app --group web", "which are: web"),
-                                         ("{{#wbe}}x{{/wbe}}", "--group web --file other:b", "which are: web")):
+        for template, words, message in (
+            ("{{web.a | default 0}}", "--prefix web", "misses its key"),
+            ("{{#web}}{{#a}}x{{/a}}{{/web}}", "--prefix web", "misses its key"),
+            ("web {{#wbe}}x{{/wbe}}", "--group web", "which are: web"),
+            ("{{#web}}x{{/web}}\n", "--group web=wbe", "would become blank"),
+            ("{{#if wbe}}x{{/if}}\n", "app --group web", "which are: web"),
+            ("{{#wbe}}x{{/wbe}}", "--group web --file other:b", "which are: web"),
+        ):
             self.assertIn(message, self.expand(template, words, status=3))
             self.assertEqual(text_of("out"), "good")
-        for template, words, warning in (("{{web | length}}", "--prefix web", "lacks the final /"), ("{{web | length}}", "--group web=wbe", "has no keys"),
-                                         ("{{n}}{{#tls}}x{{/tls}}", "app --group web", "no template uses the source web"),
-                                         ("{{n}}{{#n.@entires}}x{{/n.@entires}}", "app", "unknown name after @"),
-                                         ("{{#web}}x{{/web}}{{#db}}x{{/db}}", "--group web", "{{db}} names no source")):
+        for template, words, warning in (
+            ("{{web | length}}", "--prefix web", "lacks the final /"),
+            ("{{web | length}}", "--group web=wbe", "has no keys"),
+            ("{{n}}{{#tls}}x{{/tls}}", "app --group web", "no template uses the source web"),
+            ("{{n}}{{#n.@entires}}x{{/n.@entires}}", "app", "unknown name after @"),
+            ("{{#web}}x{{/web}}{{#db}}x{{/db}}", "--group web", "{{db}} names no source"),
+        ):
             self.assertIn(warning, self.expand(template, words))
-        for template, words in (("{{@json}}", "--group web"), ("#{{#web}}{{#port}}x{{/port}}{{/web}}{{#web.b}}x{{/web.b}}", "--prefix web/"),
-                                ("#{{#tls}}{{web.a}}{{/tls}}", "app --prefix web/")):
+        for template, words in (
+            ("{{@json}}", "--group web"),
+            ("#{{#web}}{{#port}}x{{/port}}{{/web}}{{#web.b}}x{{/web.b}}", "--prefix web/"),
+            ("#{{#tls}}{{web.a}}{{/tls}}", "app --prefix web/"),
+        ):
             self.assertNotIn("Warning", self.expand(template, words))
 
     def test_warns_of_a_respelled_number_without_quoting_it(self):
         self.tool.run("put", "k/a", '{"v": 7.70}')
-        files = {"a.yaml": 'same: 2.5\ntext: "2.50"\npin: 9876e54\nlist: [3.1, 3.10]\n', "a@eu.yaml": "phone: +49876\n",
-                 "b.toml": "n = 9_876\n", "c.json": '{"n":0.00009876}'}
+        files = {
+            "a.yaml": 'same: 2.5\ntext: "2.50"\npin: 9876e54\nlist: [3.1, 3.10]\n',
+            "a@eu.yaml": "phone: +49876\n",
+            "b.toml": "n = 9_876\n",
+            "c.json": '{"n":0.00009876}',
+        }
         self.tool.run("config", "publish", *(self.tool.file(name, text) for name, text in files.items()))
-        for template, words, place in (("{{pin}}", "a.yaml", "3 of a.yaml"), ('{{list | join ","}}', "a.yaml", "4 of a.yaml"),
-                                       ("{{phone | shell}}", "a.yaml --layers eu", "1 of a.yaml@eu"), ("{{n}}", "b.toml", "1 of b.toml"),
-                                       ("{{@json}}", "c", "1 of c"), ("{{#k.a | fromjson}}{{v}}{{/k.a}}", "--prefix k/", "1 of the input of fromjson")):
+        for template, words, place in (
+            ("{{pin}}", "a.yaml", "3 of a.yaml"),
+            ('{{list | join ","}}', "a.yaml", "4 of a.yaml"),
+            ("{{phone | shell}}", "a.yaml --layers eu", "1 of a.yaml@eu"),
+            ("{{n}}", "b.toml", "1 of b.toml"),
+            ("{{@json}}", "c", "1 of c"),
+            ("{{#k.a | fromjson}}{{v}}{{/k.a}}", "--prefix k/", "1 of the input of fromjson"),
+        ):
             said = self.expand(template, words)
             self.assertIn(f"line {place} spells differently", said)
             self.assertNotIn("876", said)
@@ -258,8 +291,14 @@ class Files(RenderTest):
         mounted = ["unshare", "--user", "--map-root-user", "--mount", "sh", "-c", 'mount --bind mounted out && exec "$@"', "sh"]
         if subprocess.run([*mounted, "true"], capture_output=True, check=False).returncode != 0:
             self.skipTest("this user cannot create a mount namespace")
-        done = subprocess.run([*mounted, CTL, "config", "render", "app", "--once", "--to", "first", "--file", ":out"], env=self.tool.environment,
-                              capture_output=True, text=True, timeout=HANG_LIMIT_S, check=False)
+        done = subprocess.run(
+            [*mounted, CTL, "config", "render", "app", "--once", "--to", "first", "--file", ":out"],
+            env=self.tool.environment,
+            capture_output=True,
+            text=True,
+            timeout=HANG_LIMIT_S,
+            check=False,
+        )
         self.assertIn("mount its folder", done.stderr)
         self.assertEqual((text_of("first"), sorted(os.listdir())), ("old", ["app.json", "first", "mounted", "out"]))
 
@@ -314,12 +353,12 @@ class Files(RenderTest):
             return  # only root can create the file of another user
         self.folder.chmod(0o777)
         os.chown(self.tool.file("shared", "old"), 0, 65534)
-        command = ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups", shutil.copy(CTL, "."), "config", "render", "app", "--once",
-                   "--to", "shared"]
+        command = ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups", shutil.copy(CTL, "."), "config", "render", "app", "--once", "--to", "shared"]
         for mode, status, text in ((0o644, 3, "old"), (0o664, 0, "1")):
             os.chmod("shared", mode)
-            done = subprocess.run(command, env=self.tool.environment | {"XDG_CONFIG_HOME": str(self.folder)}, capture_output=True, text=True,
-                                  timeout=HANG_LIMIT_S, check=False)
+            done = subprocess.run(
+                command, env=self.tool.environment | {"XDG_CONFIG_HOME": str(self.folder)}, capture_output=True, text=True, timeout=HANG_LIMIT_S, check=False
+            )
             self.assertEqual((done.returncode, text_of("shared"), os.stat("shared").st_mode & 0o777), (status, text, mode), done.stderr)
 
     def test_protects_secrets(self):
@@ -385,8 +424,22 @@ class Nginx(RenderTest):
         self.addCleanup(server.server_close)
         self.addCleanup(server.shutdown)
         address = f"127.0.0.1:{server.server_port}"
-        return server, self.start("group", "join", "services/web", label, address, "--ttl", ttl, "--health-interval", "500ms", "--health-retries",
-                                  "1", "--health-check", f"curl -fsS --noproxy '*' http://{address}/", environment=self.users["backend"])
+        return server, self.start(
+            "group",
+            "join",
+            "services/web",
+            label,
+            address,
+            "--ttl",
+            ttl,
+            "--health-interval",
+            "500ms",
+            "--health-retries",
+            "1",
+            "--health-check",
+            f"curl -fsS --noproxy '*' http://{address}/",
+            environment=self.users["backend"],
+        )
 
     def answer(self):
         with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.port, timeout=HANG_LIMIT_S)) as connection:
@@ -403,8 +456,12 @@ class Nginx(RenderTest):
     def test_nginx_follows_backends_that_join_and_die(self):
         self.users = {}
         for user, access in (("backend", "readwrite"), ("proxy", "read")):
-            for command in (f"user add {user} --no-password", f"role add {user}", f"user grant-role {user} {user}",
-                            f"role grant-permission {user} --prefix {access} services/web/"):
+            for command in (
+                f"user add {user} --no-password",
+                f"role add {user}",
+                f"user grant-role {user} {user}",
+                f"role grant-permission {user} --prefix {access} services/web/",
+            ):
                 self.tool.run(*command.split())
             self.cluster.issue_certificate(user)
             self.users[user] = self.cluster.environment_of(user)
@@ -414,9 +471,24 @@ class Nginx(RenderTest):
         self.tool.file("main", main.replace("http {\n", "http {\n  include upstream.conf;\n"))
         self.tool.file("upstream", UPSTREAM)
         nginx = [*nginx_command(str(self.folder)), "-c", str(self.folder / "nginx.conf")]
-        render = self.start("config", "render", "--group", "services/web", "--file", "main:nginx.conf", "--file", "upstream:upstream.conf",
-                            "--debounce", "50ms", "--check-in-place", " ".join(nginx) + " -t", NO_LIMIT,
-                            "--reload", f"test ! -s nginx.pid || {' '.join(nginx)} -s reload", environment=self.users["proxy"])
+        render = self.start(
+            "config",
+            "render",
+            "--group",
+            "services/web",
+            "--file",
+            "main:nginx.conf",
+            "--file",
+            "upstream:upstream.conf",
+            "--debounce",
+            "50ms",
+            "--check-in-place",
+            " ".join(nginx) + " -t",
+            NO_LIMIT,
+            "--reload",
+            f"test ! -s nginx.pid || {' '.join(nginx)} -s reload",
+            environment=self.users["proxy"],
+        )
         render.expect("reloaded")
         server = Started(nginx, dict(os.environ))
         self.addCleanup(server.close)

@@ -62,6 +62,7 @@ class ReaderTest(unittest.TestCase):
         def reported():
             found[:] = [each for each in self.instances() if (each["state"], each["version"]) == (state, version)]
             return bool(found)
+
         wait_until(reported, HANG_LIMIT_S, f"version {version} to be {state}")
         return found[0]
 
@@ -146,8 +147,15 @@ class Files(ReaderTest):
 
     def test_warns_if_it_may_not_report(self):
         self.publish("1")
-        for command in ("user add root:root", "user grant-role root root", "user add web:web", "role add web",
-                        "role grant-permission web --prefix read config", "user grant-role web web", "auth enable"):
+        for command in (
+            "user add root:root",
+            "user grant-role root root",
+            "user add web:web",
+            "role add web",
+            "role grant-permission web --prefix read config",
+            "user grant-role web web",
+            "auth enable",
+        ):
             self.tool.run(*command.split())
         self.start("render", "app", "--to", "out", "--user", "web:web").expect("missing from status and rollouts")
         self.wait_text("1")
@@ -168,8 +176,14 @@ class Files(ReaderTest):
         os.mkdir("unreadable", 0o300)
         self.addCleanup(os.chmod, "unreadable", 0o700)
         obey_modes = ["setpriv", "--bounding-set=-all", "--inh-caps=-all"] if os.geteuid() == 0 else []
-        done = subprocess.run([*obey_modes, CTL, "config", "render", "app", "--once", "--to", "unreadable/out"],
-                              env=self.tool.environment, capture_output=True, text=True, timeout=HANG_LIMIT_S, check=False)
+        done = subprocess.run(
+            [*obey_modes, CTL, "config", "render", "app", "--once", "--to", "unreadable/out"],
+            env=self.tool.environment,
+            capture_output=True,
+            text=True,
+            timeout=HANG_LIMIT_S,
+            check=False,
+        )
         self.assertEqual(done.returncode, 0, done.stderr)
         self.assertIn("cannot sync its folder", done.stderr)
         self.assertEqual((self.folder / "unreadable/out").read_text(), "1")
@@ -178,8 +192,18 @@ class Files(ReaderTest):
 class Commands(ReaderTest):
     def test_reports_a_failed_check_and_retries_it(self):
         self.publish("1")
-        self.start("render", "app", "--to", "out", "--instance", "web1", "--labels", "region=eu",
-                   "--check", 'grep -q 1 "$1" || test -e ready || { echo no certificate >&2; exit 7; }')
+        self.start(
+            "render",
+            "app",
+            "--to",
+            "out",
+            "--instance",
+            "web1",
+            "--labels",
+            "region=eu",
+            "--check",
+            'grep -q 1 "$1" || test -e ready || { echo no certificate >&2; exit 7; }',
+        )
         report = self.wait_state("applied", 1)
         self.assertEqual((report["name"], report["labels"]), ("web1", {"region": "eu"}))
         self.publish("2")
@@ -326,8 +350,14 @@ class Nginx(ReaderTest):
             self.folder.chmod(0o755)
             os.chown(prefix, 65534, 65534)
             nginx = ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups", *nginx]
-        flags = ("--template", self.tool.file("template", nginx_configuration(self.port, NGINX_LOCATIONS, "notice")), "--mode=644",
-                 "--check", " ".join(nginx) + ' -t -c "$1"', NO_LIMIT)
+        flags = (
+            "--template",
+            self.tool.file("template", nginx_configuration(self.port, NGINX_LOCATIONS, "notice")),
+            "--mode=644",
+            "--check",
+            " ".join(nginx) + ' -t -c "$1"',
+            NO_LIMIT,
+        )
         target = str(prefix / "nginx.conf")
         self.once(*flags, to=target)
         server = Started([*nginx, "-c", target], dict(os.environ))

@@ -1,6 +1,6 @@
 """Tests `config publish`, `resume`, `conduct` and `status` with a real server. The tests write the readers' reports themselves.
 
-    python3 -m e2e config_rollouts
+python3 -m e2e config_rollouts
 """
 
 import contextlib
@@ -51,12 +51,19 @@ def running(tool, *words):
 def no_option_is_ignored(tool, _cluster):
     publish(tool, "options", 1)
     for flags, message in (
-            ("--only region=eu --bake 10m", "--only, --bake cannot be used without --stages"),
-            ("--fail 5", "--fail cannot"), ("--force", "--force cannot"), ("--wait 1s", "--wait cannot"),
-            ("--stages 10 --bake 1500ms", "whole seconds"), ("--stages 10 --bake=-1s", "whole seconds"),
-            ("--stages 10 --bake 1000000h", "whole seconds"), ("--stages 10 --only a=1,a=2", "the label a twice"),
-            ("--stages 10 --only a=1 --only b=2", "--only is given more than once"), ("--stages 10 --only =1", "--only takes"),
-            ("--stages 10 --force --wait 1s", "--wait has no effect"), ("--stages 10 --fail 0.5", "--fail takes")):
+        ("--only region=eu --bake 10m", "--only, --bake cannot be used without --stages"),
+        ("--fail 5", "--fail cannot"),
+        ("--force", "--force cannot"),
+        ("--wait 1s", "--wait cannot"),
+        ("--stages 10 --bake 1500ms", "whole seconds"),
+        ("--stages 10 --bake=-1s", "whole seconds"),
+        ("--stages 10 --bake 1000000h", "whole seconds"),
+        ("--stages 10 --only a=1,a=2", "the label a twice"),
+        ("--stages 10 --only a=1 --only b=2", "--only is given more than once"),
+        ("--stages 10 --only =1", "--only takes"),
+        ("--stages 10 --force --wait 1s", "--wait has no effect"),
+        ("--stages 10 --fail 0.5", "--fail takes"),
+    ):
         refused = publish(tool, "options", 2, *flags.split(), status=BAD_ARGUMENTS)
         assert message in refused, (flags, refused)
     # As from a shell variable that is not set.
@@ -183,9 +190,16 @@ def main():
     signal.signal(signal.SIGALRM, lambda *_: sys.exit("a command hangs"))
     with tempfile.TemporaryDirectory() as folder, Cluster(Binary.of(SERVER)) as cluster:
         tool = Tool(CTL, cluster, pathlib.Path(folder))
-        for test in (no_option_is_ignored, a_change_that_no_instance_can_try_is_not_staged,
-                     a_stopped_rollout_says_why_and_can_be_resumed, a_stage_says_when_readers_of_layers_exceed_its_share,
-                     a_rollout_in_a_namespace_outlives_its_publisher, status_shows_layers,
-                     history_and_reports_cause_no_reads_of_documents, status_shows_the_user, status_warns_of_shared_instance_names):
+        for test in (
+            no_option_is_ignored,
+            a_change_that_no_instance_can_try_is_not_staged,
+            a_stopped_rollout_says_why_and_can_be_resumed,
+            a_stage_says_when_readers_of_layers_exceed_its_share,
+            a_rollout_in_a_namespace_outlives_its_publisher,
+            status_shows_layers,
+            history_and_reports_cause_no_reads_of_documents,
+            status_shows_the_user,
+            status_warns_of_shared_instance_names,
+        ):
             test(tool, cluster)
             print(test.__name__, flush=True)

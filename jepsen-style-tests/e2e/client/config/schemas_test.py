@@ -16,8 +16,14 @@ from e2e.support.tool import Tool
 def guide(tool):
     examples = pages.all_commands(pages.SCHEMAS) + pages.commands(pages.REFERENCE, "JSON Schema")
     script = 'conclavectl() { "$TOOL" "$@"; }\n' + examples
-    subprocess.run(["bash", "-ec", script], cwd=tool.folder, env=tool.environment | {"TOOL": os.path.abspath(tool.program)},
-                   stdout=subprocess.DEVNULL, check=True, timeout=HANG_LIMIT_S)
+    subprocess.run(
+        ["bash", "-ec", script],
+        cwd=tool.folder,
+        env=tool.environment | {"TOOL": os.path.abspath(tool.program)},
+        stdout=subprocess.DEVNULL,
+        check=True,
+        timeout=HANG_LIMIT_S,
+    )
     tool.run("config", "publish", tool.file("checkout.json", {"per_second": 20}))
     [error] = pages.all_blocks(pages.SCHEMAS, "text")
     assert error.strip() in tool.run("config", "publish", tool.file("checkout.json", {"per_secnod": 1}), status=3)
@@ -35,8 +41,12 @@ def schema_before_its_document(tool):
 
 
 def files_are_converted(tool):
-    files = {"s.yaml": "# limits\nmaximum: 5\n", "s": "maximum: 5\n", "s.json": '// limits\n{"maximum": 5, /* more */}',
-             "wide.yml": "maximum: 5\r\n".encode("utf-16")}
+    files = {
+        "s.yaml": "# limits\nmaximum: 5\n",
+        "s": "maximum: 5\n",
+        "s.json": '// limits\n{"maximum": 5, /* more */}',
+        "wide.yml": "maximum: 5\r\n".encode("utf-16"),
+    }
     for name, content in files.items():
         tool.run("config", "schema", name, tool.file(name, content))
         assert json.loads(tool.run("config", "schema", name)) == {"maximum": 5}, name

@@ -12,13 +12,14 @@ from e2e.support.tool import Tool
 
 MASK = "<masked secret>"
 CHANGED = "<masked secret, changed>"
-SCHEMA = {"$defs": {"secret": {"type": "string", "pattern": "^hunter", "writeOnly": True}},
-          "properties": {"password": {"$ref": "#/$defs/secret"}}}
-TEXTS = {"app.json": '{"password": "SECRET", "port": PORT}\n',
-         "app.yaml": "shared: &a |\n  SECRET\n  hunter9\npassword: *a\nport: PORT\n",
-         "app.toml": 'password = """\nSECRET\nhunter9"""\nport = PORT\n',
-         "app.properties": "password = SECRET\\\n  hunter9\nport = PORT\n",
-         "app.env": 'password="SECRET\nhunter9"\nport=PORT\n'}
+SCHEMA = {"$defs": {"secret": {"type": "string", "pattern": "^hunter", "writeOnly": True}}, "properties": {"password": {"$ref": "#/$defs/secret"}}}
+TEXTS = {
+    "app.json": '{"password": "SECRET", "port": PORT}\n',
+    "app.yaml": "shared: &a |\n  SECRET\n  hunter9\npassword: *a\nport: PORT\n",
+    "app.toml": 'password = """\nSECRET\nhunter9"""\nport = PORT\n',
+    "app.properties": "password = SECRET\\\n  hunter9\nport = PORT\n",
+    "app.env": 'password="SECRET\nhunter9"\nport=PORT\n',
+}
 
 
 def masked(tool, *words, **options):
@@ -73,8 +74,13 @@ def the_guide_shows_the_real_diff(tool):
 
 
 def errors_are_masked(tool):
-    for name, text in {"app": '{"password": x4711}', "app@eu": '{"password": "4711"}', "app.yaml": "password: 04711\n",
-                       "app.toml": "password = 4711x\n", "app.env": "password=4711\n"}.items():
+    for name, text in {
+        "app": '{"password": x4711}',
+        "app@eu": '{"password": "4711"}',
+        "app.yaml": "password: 04711\n",
+        "app.toml": "password = 4711x\n",
+        "app.env": "password=4711\n",
+    }.items():
         file = tool.file("bad", text)
         for command in ("publish", "validate"):
             assert MASK in masked(tool, command, f"{name}={file}", status=3)
@@ -94,7 +100,7 @@ def no_mask_is_saved(tool):
     assert "this is the mask of a secret" in said, said
     said = masked(tool, "publish", tool.file("copy.yaml", f'password: "{MASK}"\n'), status=3)
     assert "this is the mask of a secret" in said, "the name has no schema"
-    editor = "sed -i 's/\"port\": 2/\"port\": 3/'"
+    editor = 'sed -i \'s/"port": 2/"port": 3/\''
     assert MASK in masked(tool, "edit", "app", VISUAL=editor, status=1), "the diff is shown, and nobody confirms it"
     masked(tool, "edit", "app", "--yes", VISUAL=editor)
     assert json.loads(tool.run("config", "get", "app")) == {"password": "hunter2", "port": 3}

@@ -1,6 +1,6 @@
 """Tests `conclavectl doctor --backup` with a real agent.
 
-    python3 -m e2e ctl_doctor_backup [unittest's arguments]
+python3 -m e2e ctl_doctor_backup [unittest's arguments]
 """
 
 import glob

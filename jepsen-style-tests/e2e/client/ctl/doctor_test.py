@@ -58,10 +58,13 @@ class DoctorTest(ToolTest):
             report = json.loads(done.stdout)
             self.assertEqual(done.returncode, EXIT_STATUS[report["result"]])
             checks = {check["name"]: check for check in report["checks"]}
-            found = {name: " ".join(f"{each['text']} {each['remedy']}" for each in check["findings"])
-                     for name, check in checks.items() if check["findings"]}
-            if (report["result"] == verdict and found.keys() == expected.keys() and all(expected[name] in found[name] for name in found)
-                    and all(checks.get(name, {}).get("summary") == text for name, text in summaries.items())):
+            found = {name: " ".join(f"{each['text']} {each['remedy']}" for each in check["findings"]) for name, check in checks.items() if check["findings"]}
+            if (
+                report["result"] == verdict
+                and found.keys() == expected.keys()
+                and all(expected[name] in found[name] for name in found)
+                and all(checks.get(name, {}).get("summary") == text for name, text in summaries.items())
+            ):
                 self.assertTrue(all(each["remedy"] for check in checks.values() for each in check["findings"]))
                 return checks
             self.assertLess(time.monotonic(), deadline, f"expected {verdict} with {expected} and {summaries}, but got {done.stdout}")
@@ -77,6 +80,7 @@ class DoctorTest(ToolTest):
             summary = json.loads(done.stdout)
             found = sorted((each["text"], each["advice"]) for each in summary["problems"] + summary["notices"])
             return (done.returncode, found) == (exit_status, expected)
+
         wait_until(agrees, HANG_LIMIT_S, f"status to exit with {exit_status} and report {expected}")
 
 
@@ -96,12 +100,15 @@ class MembersTest(DoctorTest):
         self.assertIn("\nNo findings. Cluster ", self.ctl("doctor").stdout)
         self.run_all("user add root:secret", "user grant-role root root", "user add ada:secret", "auth enable")
         self.expect("unknown", {"endpoints": "Pass --user"})
-        self.expect("unknown", {"endpoints": "Check the user name and the password"}, "--user=ada:wrong",
-                    cluster="No member reported its status, so the cluster was not checked.")
+        self.expect(
+            "unknown",
+            {"endpoints": "Check the user name and the password"},
+            "--user=ada:wrong",
+            cluster="No member reported its status, so the cluster was not checked.",
+        )
         self.expect("ok", {}, "--user=ada:secret")
         cluster.members[2].kill()
-        checks = self.expect("warning", {"members": "m2 does not answer", "tolerance": "tolerates no failure"}, "--user=ada:secret",
-                             disk="Not checked on m2.")
+        checks = self.expect("warning", {"members": "m2 does not answer", "tolerance": "tolerates no failure"}, "--user=ada:secret", disk="Not checked on m2.")
         self.assertEqual(checks["disk"]["result"], "unknown")
         cluster.members[1].kill()
         lost = {"quorum": "m0 reaches 1 of 3 voting members", "members": "m1 does not answer m0"}
@@ -121,8 +128,11 @@ class MembersTest(DoctorTest):
         cluster.faults.cut(first, third)
         cluster.faults.reset(third)
         # The only endpoint is the isolated member, which alone would report a lost quorum.
-        self.expect("warning", {"endpoints": "m2 answers this client, but not", "members": "m2 does not answer",
-                                "tolerance": "tolerates no failure"}, f"--endpoints={cluster.client_endpoints[2]}")
+        self.expect(
+            "warning",
+            {"endpoints": "m2 answers this client, but not", "members": "m2 does not answer", "tolerance": "tolerates no failure"},
+            f"--endpoints={cluster.client_endpoints[2]}",
+        )
 
     def test_learner(self) -> None:
         cluster = self.cluster(flags=("--auto-promote-learners=false",))
@@ -132,8 +142,7 @@ class MembersTest(DoctorTest):
         learner = Member(cluster.binary, "late", cluster.directory, *(port.number for port in ports))
         self.run_all(f"member add late --learner --peer-urls={learner.peer_url}")
         self.expect_status(7, self.expect("warning", {"members": "was added, but has not started"}))
-        learner.cluster_flags = [f"--initial-cluster=m0={cluster.members[0].peer_url},late={learner.peer_url}",
-                                 "--initial-cluster-state=existing"]
+        learner.cluster_flags = [f"--initial-cluster=m0={cluster.members[0].peer_url},late={learner.peer_url}", "--initial-cluster-state=existing"]
         self.addCleanup(learner.kill)
         learner.start()
         checks = self.expect("warning", {"members": "late is a learner"})
@@ -144,6 +153,7 @@ class MembersTest(DoctorTest):
         def differ(member: Member) -> None:
             if member.name == "m1":
                 member.cluster_flags = [*member.cluster_flags, "--reported-version=3.5.9", "--auto-compaction-retention=1h"]
+
         self.cluster(3, prepare=differ)
         self.expect_status(0, self.expect("warning", {"versions": "API 3.5.9 on m1", "compaction": "is off on m0, m2"}))
 
@@ -161,9 +171,13 @@ class JoiningTest(DoctorTest):
         replica.start()
         spare.wait_waiting("is a spare")
         wait_until(lambda: nodes[0].roster().get("replicas"), HANG_LIMIT_S, "the replica to join")
-        self.expect("ok", {}, f"--endpoints={replica.client_url},{spare.client_url},{nodes[1].client_url}",
-                    members="3 voting members and 1 read replica are running.",
-                    tolerance="The cluster tolerates 1 failure. Waiting as spares: n3.")
+        self.expect(
+            "ok",
+            {},
+            f"--endpoints={replica.client_url},{spare.client_url},{nodes[1].client_url}",
+            members="3 voting members and 1 read replica are running.",
+            tolerance="The cluster tolerates 1 failure. Waiting as spares: n3.",
+        )
         surplus.set_flag("--name", "n1")
         surplus.start()
         self.expect("warning", {"members": "n1 is waiting to join: "})
@@ -217,8 +231,7 @@ class JoiningTest(DoctorTest):
         nodes[2].set_flag("--bootstrap-member", "none")
         for node in nodes:
             node.start()
-        self.expect("critical", {"quorum": "still forming, and serves no clients: it has 2 of 3", "tolerance": ""},
-                    f"--endpoints={nodes[0].client_url}")
+        self.expect("critical", {"quorum": "still forming, and serves no clients: it has 2 of 3", "tolerance": ""}, f"--endpoints={nodes[0].client_url}")
 
 
 class SecurityTest(DoctorTest):
@@ -229,12 +242,13 @@ class SecurityTest(DoctorTest):
 
     def test_member_that_missed_a_step_of_a_rotation(self) -> None:
         def own_folder(member: Member) -> None:
-            shared, = (flag for flag in member.cluster_flags if flag.startswith("--certs-dir="))
+            (shared,) = (flag for flag in member.cluster_flags if flag.startswith("--certs-dir="))
             folder = shutil.copytree(shared.partition("=")[2], f"{self.directory}/{member.name}")
             member.cluster_flags[member.cluster_flags.index(shared)] = f"--certs-dir={folder}"
 
         def append(source: pathlib.Path, target: pathlib.Path) -> None:
             target.write_text(target.read_text() + source.read_text())
+
         cluster = self.production(1, prepare=own_folder)
         self.expect("ok", {}, trust="All members have the same CAs and revocation lists.")
         self.run_all(f"cert init --dir={self.directory}/new")
@@ -258,6 +272,7 @@ class SecurityTest(DoctorTest):
         def own_list(member: Member) -> None:
             file = shutil.copy(empty, f"{self.directory}/{member.name}.crl")
             member.cluster_flags = [*member.cluster_flags, f"--client-crl-file={file}"]
+
         cluster = self.cluster(3, tls=Tls(authority.cert, authority.issue(to_days=100), client), prepare=own_list)
         options = (f"--endpoints=https://{cluster.endpoints[0]}", f"--cacert={authority.cert}", f"--cert={client.cert}", f"--key={client.key}")
         current = authority.revoke(authority.issue("stolen"))
@@ -275,6 +290,7 @@ class SecurityTest(DoctorTest):
             files = {name: value for name, value in cluster.environment_of("app").items() if name.startswith("ETCDCTL_")}
             with mock.patch.dict(self.environment, files | {"ETCDCTL_ENDPOINTS": cluster.members[1].client_url}):
                 self.assertIn("permission denied", self.ctl("get", "key").stderr)
+
         connect_with_new_certificate(5)
         self.expect("warning", {"certificates": "(CN = app) that is in use at m1 expires in"})
         connect_with_new_certificate(100)
@@ -285,7 +301,7 @@ class SecurityTest(DoctorTest):
     def test_dead_member_behind_a_proxy_gets_no_advice_about_tls(self) -> None:
         cluster = self.production(1, links=True)
         cluster.members[1].kill()
-        finding, = self.expect("warning", {"members": "m1 does not answer m0. Check that it is running"})["members"]["findings"]
+        (finding,) = self.expect("warning", {"members": "m1 does not answer m0. Check that it is running"})["members"]["findings"]
         self.assertNotRegex(finding["text"] + finding["remedy"], "TLS|certificate")
 
     def test_waiting_node_is_not_mistaken_for_a_rejected_certificate(self) -> None:
@@ -300,6 +316,7 @@ class SecurityTest(DoctorTest):
         def reports_waiting(*command: str) -> bool:
             done = self.ctl(*command, "--command-timeout=1s", "--dial-timeout=1s")
             return "is waiting to join a cluster: " in done.stdout + done.stderr
+
         wait_until(lambda: reports_waiting("status") and reports_waiting("put", "a", "b"), HANG_LIMIT_S, "the reason for waiting")
 
 
@@ -392,6 +409,7 @@ class ResourcesTest(DoctorTest):
 
         def options(cluster: Cluster, pair=client) -> tuple[str, ...]:
             return (f"--endpoints=https://{cluster.endpoints[0]}", f"--cacert={authority.cert}", f"--cert={pair.cert}", f"--key={pair.key}")
+
         lasting = self.cluster(tls=Tls(authority.cert, authority.issue(to_days=100.5), client))
         self.assertIn("expires in 100 days", self.expect("ok", {}, *options(lasting))["certificates"]["summary"])
         self.expect("warning", {"certificates": "expires in 3 days"}, *options(lasting, authority.issue("", to_days=3.5)))

@@ -101,13 +101,13 @@ WITH_ESCAPES = (sys.executable, "-c", ESCAPES)
 class Run:
     """The player with the heart as its command."""
 
-    def __init__(self, directory: str, ttl_ms: int = TTL_MS, on_term: str = "end", children: int = 0,
-                 wrapper: tuple[str, ...] = ()):
+    def __init__(self, directory: str, ttl_ms: int = TTL_MS, on_term: str = "end", children: int = 0, wrapper: tuple[str, ...] = ()):
         self._beats = os.path.join(directory, "beats")
         self._lease = os.path.join(directory, "lease")
         heart = [*wrapper, sys.executable, "-c", HEART, self._beats, on_term, str(children)]
-        self.process = subprocess.Popen([PLAYER, str(ttl_ms), *heart], env={**os.environ, "PLAYED_LEASE": self._lease},
-                                        stdin=subprocess.DEVNULL, start_new_session=True)
+        self.process = subprocess.Popen(
+            [PLAYER, str(ttl_ms), *heart], env={**os.environ, "PLAYED_LEASE": self._lease}, stdin=subprocess.DEVNULL, start_new_session=True
+        )
         wait_until(lambda: self.count("started") == children + 1, HANG_LIMIT_S, "the command to run")
 
     def _events(self) -> list[tuple[str, int]]:
@@ -178,8 +178,7 @@ class GuardTest(unittest.TestCase):
         return exited
 
     def play(self, *command: str, ttl_ms: int = LONG_TTL_MS, **how: object) -> subprocess.CompletedProcess:
-        return subprocess.run([PLAYER, str(ttl_ms), *command], capture_output=True, text=True,
-                              timeout=HANG_LIMIT_S, **how)
+        return subprocess.run([PLAYER, str(ttl_ms), *command], capture_output=True, text=True, timeout=HANG_LIMIT_S, **how)
 
     # ---- nothing goes wrong ----
 
@@ -215,8 +214,13 @@ class GuardTest(unittest.TestCase):
 
     def test_log_filter_finishes(self) -> None:
         log = pathlib.Path(self.directory, "log")
-        done = self.play("bash", "-c", 'exec > >(text=$(cat); sleep 0.2; echo "$text" >"$0"); echo last; exit 4', str(log),
-                         env={**os.environ, "PLAYED_LINGER_MS": str(LONG_TTL_MS)})
+        done = self.play(
+            "bash",
+            "-c",
+            'exec > >(text=$(cat); sleep 0.2; echo "$text" >"$0"); echo last; exit 4',
+            str(log),
+            env={**os.environ, "PLAYED_LINGER_MS": str(LONG_TTL_MS)},
+        )
         self.assertEqual((done.returncode, log.read_text(encoding="ascii")), (4, "last\n"))
 
     def test_daemon_survives_only_a_command_that_exits_by_itself(self) -> None:
@@ -229,16 +233,26 @@ class GuardTest(unittest.TestCase):
 
     def start_script(self, script: str, *wrapper: str) -> subprocess.Popen:
         """Starts a shell script, and blocks until it has printed "ready"."""
-        process = subprocess.Popen([PLAYER, str(LONG_TTL_MS), *wrapper, "bash", "-c", script], stdout=subprocess.PIPE,
-                                   stdin=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True)
+        process = subprocess.Popen(
+            [PLAYER, str(LONG_TTL_MS), *wrapper, "bash", "-c", script], stdout=subprocess.PIPE, stdin=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True
+        )
         self.addCleanup(process.__exit__, None, None, None)
         self.addCleanup(process.kill)
         self.assertEqual(process.stdout.readline(), "ready\n")
         return process
 
     def test_signals_go_to_the_command(self) -> None:
-        for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP, signal.SIGQUIT, signal.SIGUSR1, signal.SIGUSR2,
-                       signal.SIGWINCH, signal.SIGALRM, signal.SIGRTMIN + 3):
+        for number in (
+            signal.SIGINT,
+            signal.SIGTERM,
+            signal.SIGHUP,
+            signal.SIGQUIT,
+            signal.SIGUSR1,
+            signal.SIGUSR2,
+            signal.SIGWINCH,
+            signal.SIGALRM,
+            signal.SIGRTMIN + 3,
+        ):
             for wrapper in ((), ("setsid",)):
                 with self.subTest(signal=number, wrapper=wrapper):
                     # The loop starts no process, because bash can lose a SIGINT while it waits for one.
@@ -248,16 +262,20 @@ class GuardTest(unittest.TestCase):
                     self.assertEqual(process.wait(HANG_LIMIT_S), 6)
 
     def test_user_signal_does_not_reach_the_children_of_the_command(self) -> None:
-        process = self.start_script(f"sleep {LONG_TTL_S} & trap 'kill $!; wait $!; exit $?' USR1; "
-                                    "until [ $(cat /proc/$!/comm) = sleep ]; do :; done; echo ready; while :; do sleep 0.01; done")
+        process = self.start_script(
+            f"sleep {LONG_TTL_S} & trap 'kill $!; wait $!; exit $?' USR1; "
+            "until [ $(cat /proc/$!/comm) = sleep ]; do :; done; echo ready; while :; do sleep 0.01; done"
+        )
         process.send_signal(signal.SIGUSR1)
         self.assertEqual(process.wait(HANG_LIMIT_S), 128 + signal.SIGTERM)
 
     def test_command_inherits_ignored_and_blocked_signals(self) -> None:
         start = ("env", "--ignore-signal=HUP,CHLD,PIPE", "--block-signal=USR2,TERM")
         show = ("env", "--list-signal-handling", "true")
-        direct, wrapped = (subprocess.run([*start, *wrapper, *show], capture_output=True, text=True, timeout=HANG_LIMIT_S, check=True)
-                           for wrapper in ((), (PLAYER, str(LONG_TTL_MS))))
+        direct, wrapped = (
+            subprocess.run([*start, *wrapper, *show], capture_output=True, text=True, timeout=HANG_LIMIT_S, check=True)
+            for wrapper in ((), (PLAYER, str(LONG_TTL_MS)))
+        )
         self.assertIn("CHLD", direct.stderr)
         self.assertEqual(wrapped.stderr, direct.stderr)
 
@@ -390,7 +408,7 @@ class Shell:
             if not readable:
                 raise TimeoutError(f"no {pattern!r} on the terminal but {self._seen!r}")
             self._seen += os.read(self._terminal, 65536).decode(errors="replace")
-        found, self._seen = self._seen[: match.end()], self._seen[match.end():]
+        found, self._seen = self._seen[: match.end()], self._seen[match.end() :]
         return found
 
     def close(self) -> None:
@@ -429,7 +447,7 @@ class TerminalTest(unittest.TestCase):
         self.shell.expect(r"inner> ")
         self.shell.type("exit 3\n")
         self.shell.expect(r"ready\$ ")
-        self.shell.type("echo \"status=$?\"\n")
+        self.shell.type('echo "status=$?"\n')
         self.shell.expect("status=3")
 
     def test_ctrl_z_and_fg(self) -> None:
@@ -451,7 +469,7 @@ class TerminalTest(unittest.TestCase):
         self.shell.type("\x1a")
         self.shell.expect("Stopped")
         time.sleep(TTL_MS / 1000)  # the stopped player cannot renew, so this expires the lease
-        self.shell.type("fg; echo \"status=$?\"\n")
+        self.shell.type('fg; echo "status=$?"\n')
         self.shell.expect("status=5")
 
     def test_terminal_in_a_pipeline(self) -> None:

@@ -1,6 +1,6 @@
 """`conclavectl migrate` from Debian's etcd to Conclave and back, while clients write.
 
-    python3 -m e2e ctl_migrate [--timing] [unittest's arguments]
+python3 -m e2e ctl_migrate [--timing] [unittest's arguments]
 """
 
 import itertools
@@ -90,7 +90,12 @@ class MigrateTest(unittest.TestCase):
         self.addCleanup(self.output.close)
         process = subprocess.Popen(
             [CTL, "migrate", "--from", source.endpoints[0], "--endpoints", destination.endpoints[0], *flags],
-            stdin=subprocess.DEVNULL, stdout=self.output, stderr=subprocess.STDOUT, start_new_session=True, env=tool_environment())
+            stdin=subprocess.DEVNULL,
+            stdout=self.output,
+            stderr=subprocess.STDOUT,
+            start_new_session=True,
+            env=tool_environment(),
+        )
         self.addCleanup(process.wait)
         self.addCleanup(process.kill)
         return process
@@ -103,6 +108,7 @@ class MigrateTest(unittest.TestCase):
         def is_there() -> bool:
             self.assertIsNone(process.poll(), self.said())
             return words in self.said()
+
         try:
             wait_until(is_there, HANG_LIMIT_S, words)
         except TimeoutError:
@@ -121,8 +127,10 @@ class MigrateTest(unittest.TestCase):
 
     def expect_same(self, source: rpc.Connection, destination: rpc.Connection) -> None:
         """Leases run out on both sides while this looks."""
+
         def are_same() -> bool:
-            return (self.pairs(source) == self.pairs(destination) and self.leases(source) == self.leases(destination))
+            return self.pairs(source) == self.pairs(destination) and self.leases(source) == self.leases(destination)
+
         try:
             wait_until(are_same, HANG_LIMIT_S, "both sides to be the same")
         except TimeoutError:
@@ -238,8 +246,7 @@ class MigrateTest(unittest.TestCase):
         self.wait_for("following: 0 revisions behind", process)
         self.assertIn("for: ada\n", self.end(process))
         self.assertEqual(list(destination.call("Auth.UserGet", rpc.pb.AuthUserGetRequest(name="ada")).roles), ["reader"])
-        self.assertEqual(destination.call("Auth.RoleGet", role="reader").perm,
-                         source.call("Auth.RoleGet", role="reader").perm)
+        self.assertEqual(destination.call("Auth.RoleGet", role="reader").perm, source.call("Auth.RoleGet", role="reader").perm)
         self.expect_same(source, destination)
 
     def add_user(self, side: rpc.Connection, name: str) -> None:
@@ -302,8 +309,16 @@ class MigrateTest(unittest.TestCase):
         source, destination = self.connection(etcd), self.connection(conclave)
         source.call("Auth.RoleAdd", rpc.pb.AuthRoleAddRequest(name="app"))
         # A grant in etcd compares only the first permission with the same key.
-        for kind, key, end in [("READ", b"a", b""), ("READ", b"a", b"b"), ("WRITE", b"a", b"b"), ("WRITE", b"c", b"\0"),
-                               ("READ", b"z", b"a"), ("READ", b"m", b"m"), ("READ", b"", b"\0"), (7, b"n", b"")]:
+        for kind, key, end in [
+            ("READ", b"a", b""),
+            ("READ", b"a", b"b"),
+            ("WRITE", b"a", b"b"),
+            ("WRITE", b"c", b"\0"),
+            ("READ", b"z", b"a"),
+            ("READ", b"m", b"m"),
+            ("READ", b"", b"\0"),
+            (7, b"n", b""),
+        ]:
             self.grant(source, kind, key, end)
         self.assertEqual(len(self.permissions(source)), 8)
         process = self.start(etcd, conclave)

@@ -1,6 +1,6 @@
 """`conclavectl make-mirror` between two real servers, whatever happens to either.
 
-    python3 -m e2e ctl_mirror [unittest's arguments]
+python3 -m e2e ctl_mirror [unittest's arguments]
 """
 
 import signal
@@ -26,9 +26,15 @@ class MirrorTest(unittest.TestCase):
         return cluster
 
     def ctl(self, cluster: Cluster, *arguments: str) -> str:
-        return subprocess.run([CTL, "--endpoints", cluster.endpoints[0], *arguments], text=True, check=True,
-                              stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, timeout=HANG_LIMIT_S,
-                              env=tool_environment()).stdout
+        return subprocess.run(
+            [CTL, "--endpoints", cluster.endpoints[0], *arguments],
+            text=True,
+            check=True,
+            stdin=subprocess.DEVNULL,
+            stdout=subprocess.PIPE,
+            timeout=HANG_LIMIT_S,
+            env=tool_environment(),
+        ).stdout
 
     def put(self, cluster: Cluster, pairs: dict[str, str]) -> None:
         for key, value in pairs.items():
@@ -45,9 +51,14 @@ class MirrorTest(unittest.TestCase):
         return proxy
 
     def mirror(self, *flags: str, source: Proxy | None = None, destination: Proxy | None = None) -> subprocess.Popen:
-        process = subprocess.Popen([CTL, "--endpoints", (source or self.source).endpoints[0], "make-mirror",
-                                    (destination or self.destination).endpoints[0], *flags], env=tool_environment(),
-                                   text=True, stdin=subprocess.DEVNULL, stderr=subprocess.PIPE, start_new_session=True)
+        process = subprocess.Popen(
+            [CTL, "--endpoints", (source or self.source).endpoints[0], "make-mirror", (destination or self.destination).endpoints[0], *flags],
+            env=tool_environment(),
+            text=True,
+            stdin=subprocess.DEVNULL,
+            stderr=subprocess.PIPE,
+            start_new_session=True,
+        )
         self.addCleanup(process.stderr.close)
         self.addCleanup(process.wait)
         self.addCleanup(process.kill)
@@ -108,8 +119,7 @@ class MirrorTest(unittest.TestCase):
     def test_rate_limits_and_pages_that_are_too_large(self) -> None:
         pairs = {f"k{i}": "v" * 1000 for i in range(8)}
         self.put(self.source, pairs)
-        self.mirror(source=self.proxy(self.source, response_bytes_max=7500, rate_limited=True),
-                    destination=self.proxy(self.destination, rate_limited=True))
+        self.mirror(source=self.proxy(self.source, response_bytes_max=7500, rate_limited=True), destination=self.proxy(self.destination, rate_limited=True))
         self.expect(pairs)
         self.put(self.source, {"later": "1"})
         self.expect({**pairs, "later": "1"})

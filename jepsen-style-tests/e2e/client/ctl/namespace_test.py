@@ -1,6 +1,6 @@
 """Each command of conclavectl honours --namespace or rejects it.
 
-    python3 -m e2e ctl_namespace [unittest's arguments]
+python3 -m e2e ctl_namespace [unittest's arguments]
 """
 
 import json
@@ -21,8 +21,7 @@ class NamespaceTest(ToolTest):
 
     def setUp(self) -> None:
         self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
-        self.environment = tool_environment() | {"ETCDCTL_ENDPOINTS": self.endpoint, "ETCDCTL_NAMESPACE": "team/",
-                                                 "XDG_CONFIG_HOME": str(self.folder)}
+        self.environment = tool_environment() | {"ETCDCTL_ENDPOINTS": self.endpoint, "ETCDCTL_NAMESPACE": "team/", "XDG_CONFIG_HOME": str(self.folder)}
         self.outside("del", "--prefix", "")
         for key in ("a", "team/a", "team0"):
             self.outside("put", key, f"of-{key}")
@@ -99,8 +98,15 @@ class NamespaceTest(ToolTest):
 
     def test_commands_for_the_whole_cluster(self) -> None:
         self.inside("member", "list")
-        for command in ("member list --namespace=other/", "compaction 1", f"snapshot save {self.folder}/file", "check perf",
-                        f"make-mirror {self.endpoint}", f"migrate --from={self.endpoint}", "role grant-permission shop read a"):
+        for command in (
+            "member list --namespace=other/",
+            "compaction 1",
+            f"snapshot save {self.folder}/file",
+            "check perf",
+            f"make-mirror {self.endpoint}",
+            f"migrate --from={self.endpoint}",
+            "role grant-permission shop read a",
+        ):
             done = self.ctl(*command.split())
             self.assertEqual(done.returncode, UNSUPPORTED, command)
             self.assertIn("cannot be limited to the namespace", done.stderr)

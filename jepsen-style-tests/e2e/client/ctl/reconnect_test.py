@@ -22,17 +22,22 @@ class Reconnect(unittest.TestCase):
         run_ctl("cert", "init", "--dir", self.certs)
 
     def members(self, size):
-        return self.enterContext(Cluster(Binary.of(SERVER), size, tls=tls_of(self.certs),
-                                         prepare=lambda member: give_member_folder(self.certs, member))).members
+        return self.enterContext(
+            Cluster(Binary.of(SERVER), size, tls=tls_of(self.certs), prepare=lambda member: give_member_folder(self.certs, member))
+        ).members
 
     def ask(self, member, *words, **options):
-        return run_ctl("--endpoints", member.client_address, "--certs-dir", self.root, f"--command-timeout={HANG_LIMIT_S}s", *words,
-                       **options).stdout
+        return run_ctl("--endpoints", member.client_address, "--certs-dir", self.root, f"--command-timeout={HANG_LIMIT_S}s", *words, **options).stdout
 
     def start(self, log, member, *words):
         with open(self.folder / log, "w") as output:
-            process = subprocess.Popen([CTL, "--context=", "--endpoints", member.client_address, *words], stdin=subprocess.DEVNULL,
-                                       stdout=output, stderr=output, env=tool_environment())
+            process = subprocess.Popen(
+                [CTL, "--context=", "--endpoints", member.client_address, *words],
+                stdin=subprocess.DEVNULL,
+                stdout=output,
+                stderr=output,
+                env=tool_environment(),
+            )
         self.addCleanup(process.wait)
         self.addCleanup(process.kill)
         return process
@@ -110,8 +115,24 @@ class Reconnect(unittest.TestCase):
         for key in others:
             self.ask(member, "put", key, "")
         for endpoint, flags, left in ((member.client_url, [], 50), (member.client_address, ["--cleanup"], 0)):
-            subprocess.run([BENCH, "--endpoints", endpoint, "--certs-dir", self.root, "--op=range", "--key-space=50", "--ops=10",
-                            "--warm-up=0", f"--timeout={HANG_LIMIT_S}", *flags], check=True, stdout=subprocess.DEVNULL, timeout=HANG_LIMIT_S)
+            subprocess.run(
+                [
+                    BENCH,
+                    "--endpoints",
+                    endpoint,
+                    "--certs-dir",
+                    self.root,
+                    "--op=range",
+                    "--key-space=50",
+                    "--ops=10",
+                    "--warm-up=0",
+                    f"--timeout={HANG_LIMIT_S}",
+                    *flags,
+                ],
+                check=True,
+                stdout=subprocess.DEVNULL,
+                timeout=HANG_LIMIT_S,
+            )
             keys = self.ask(member, "get", "b/", "--prefix", "--keys-only").split()
             self.assertEqual(len(keys), len(others) + left)
         self.assertEqual(keys, others)

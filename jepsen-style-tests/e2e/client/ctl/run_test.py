@@ -61,15 +61,13 @@ class RunTest(unittest.TestCase):
         self.environment["ETCDCTL_ENDPOINTS"] = ",".join(CLUSTER.endpoints)
 
     def start(self, *arguments: str, **how: object) -> subprocess.Popen:
-        process = subprocess.Popen([CTL, *arguments], env=self.environment, text=True, start_new_session=True,
-                                   **{"stdin": subprocess.DEVNULL, **how})
+        process = subprocess.Popen([CTL, *arguments], env=self.environment, text=True, start_new_session=True, **{"stdin": subprocess.DEVNULL, **how})
         self.addCleanup(process.wait)
         self.addCleanup(process.kill)
         return process
 
     def ctl(self, *arguments: str) -> subprocess.CompletedProcess:
-        return subprocess.run([CTL, *arguments], env=self.environment, text=True, capture_output=True,
-                              timeout=HANG_LIMIT_S, stdin=subprocess.DEVNULL)
+        return subprocess.run([CTL, *arguments], env=self.environment, text=True, capture_output=True, timeout=HANG_LIMIT_S, stdin=subprocess.DEVNULL)
 
     def start_runner(self, how: str, name: str, runner: str, ttl_s: int = LONG_TTL_S, on_term: str = "ignore") -> subprocess.Popen:
         """Starts `lock run` or `elect run` with COMMAND."""
@@ -112,7 +110,7 @@ class RunTest(unittest.TestCase):
     # ---- the command is all that counts ----
 
     def test_status_and_environment(self) -> None:
-        done = self.ctl("lock", "run", LONG_TTL, "env", "--", "sh", "-c", 'env; exit 7')
+        done = self.ctl("lock", "run", LONG_TTL, "env", "--", "sh", "-c", "env; exit 7")
         self.assertEqual((done.returncode, done.stderr), (7, ""))
         variables = dict(line.split("=", 1) for line in done.stdout.splitlines() if "=" in line)
         self.assertRegex(variables["CONCLAVE_FENCE"], r"^env/[0-9a-f]+@\d+$")
@@ -122,8 +120,7 @@ class RunTest(unittest.TestCase):
         self.assertEqual(self.ctl("get", "--prefix", "env/").stdout, "")  # released at once
 
     def test_election_shows_its_value(self) -> None:
-        process = self.start("elect", "run", LONG_TTL, "--value", "host7", "boss", "--",
-                             sys.executable, "-c", COMMAND, self.log, "first", "exit")
+        process = self.start("elect", "run", LONG_TTL, "--value", "host7", "boss", "--", sys.executable, "-c", COMMAND, self.log, "first", "exit")
         self.wait_for("first begins")
         self.assertEqual(self.ctl("get", "--prefix", "boss/", "--print-value-only").stdout, "host7\n")
         process.send_signal(signal.SIGTERM)
@@ -150,6 +147,7 @@ class RunTest(unittest.TestCase):
             self.assertNotIn("expired", said)
             seen.extend(map(int, re.findall(r"remaining\((\d+)s\)", said)))
             return bool(seen) and seen[-1] > min(seen)
+
         wait_until(has_risen, HANG_LIMIT_S, "a renewal", every_s=0.25)
 
     def test_keep_alive_renews_again_and_again(self) -> None:

@@ -110,7 +110,7 @@ class Terminal:
         while not (match := re.search(pattern, self.seen)):
             if time.monotonic() > deadline or not self.read(max(0, deadline - time.monotonic())):
                 raise TimeoutError(f"no {pattern!r} on the terminal but {self.seen!r}")
-        found, self.seen = self.seen[: match.end()], self.seen[match.end():]
+        found, self.seen = self.seen[: match.end()], self.seen[match.end() :]
         return found
 
     def close(self) -> None:
@@ -129,9 +129,15 @@ class TerminalTest(unittest.TestCase):
         self.directory = directory.name
         self.environment = tool_environment()
         self.environment.pop("NO_COLOR", None)
-        self.environment.update(ETCDCTL_ENDPOINTS=",".join(CLUSTER.endpoints), TERM="xterm", HOME=self.directory,
-                                LANG="C.UTF-8", LC_ALL="C.UTF-8", XDG_CONFIG_HOME=self.directory,
-                                PATH=":".join([BIN, self.directory, os.environ["PATH"]]))
+        self.environment.update(
+            ETCDCTL_ENDPOINTS=",".join(CLUSTER.endpoints),
+            TERM="xterm",
+            HOME=self.directory,
+            LANG="C.UTF-8",
+            LC_ALL="C.UTF-8",
+            XDG_CONFIG_HOME=self.directory,
+            PATH=":".join([BIN, self.directory, os.environ["PATH"]]),
+        )
 
     def start(self, *command: str, columns: int = 200) -> Terminal:
         self.assertIsNotNone(shutil.which(command[0]), f"{command[0]} is not installed: run scripts/install-deps --ci")
@@ -140,8 +146,9 @@ class TerminalTest(unittest.TestCase):
         return terminal
 
     def ctl(self, *arguments: str) -> subprocess.CompletedProcess:
-        return subprocess.run([CTL, *arguments], env=self.environment, text=True, capture_output=True,
-                              timeout=HANG_LIMIT_S, stdin=subprocess.DEVNULL, cwd=self.directory)
+        return subprocess.run(
+            [CTL, *arguments], env=self.environment, text=True, capture_output=True, timeout=HANG_LIMIT_S, stdin=subprocess.DEVNULL, cwd=self.directory
+        )
 
     def write_contexts(self, text: str) -> str:
         path = os.path.join(self.directory, "conclave", "contexts.yaml")
@@ -198,8 +205,9 @@ class CompletionTest(TerminalTest):
     def test_bash(self) -> None:
         self.prepare()
         shell = self.start("bash", "--norc", "--noprofile", "-i")
-        shell.type("bind 'set enable-bracketed-paste off'; source <(conclavectl completion bash); "
-                   "conclavectl() { printf '<%s>' \"$@\"; echo; }; echo so''urced\n")
+        shell.type(
+            "bind 'set enable-bracketed-paste off'; source <(conclavectl completion bash); conclavectl() { printf '<%s>' \"$@\"; echo; }; echo so''urced\n"
+        )
         shell.expect("sourced\r")
         self.check(shell)
         # Within quotes that somebody has opened.
@@ -211,28 +219,29 @@ class CompletionTest(TerminalTest):
     def test_zsh(self) -> None:
         self.prepare()
         shell = self.start("zsh", "-f", "-i")
-        shell.type("unsetopt prompt_sp; autoload -Uz compinit; compinit -u -D; source <(conclavectl completion zsh); "
-                   "conclavectl() { printf '<%s>' \"$@\"; echo }; echo so''urced\n")
+        shell.type(
+            "unsetopt prompt_sp; autoload -Uz compinit; compinit -u -D; source <(conclavectl completion zsh); "
+            "conclavectl() { printf '<%s>' \"$@\"; echo }; echo so''urced\n"
+        )
         shell.expect("sourced\r")
         self.check(shell)
 
     def test_fish(self) -> None:
         self.prepare()
         shell = self.start("fish", "--no-config", "-i")
-        shell.type("conclavectl completion fish | source; function conclavectl; printf '<%s>' $argv; echo; end; "
-                   "echo so''urced\r")
+        shell.type("conclavectl completion fish | source; function conclavectl; printf '<%s>' $argv; echo; end; echo so''urced\r")
         shell.expect("sourced\r")
         self.check(shell)
 
     def complete(self, line: str) -> list[str]:
-        return subprocess.run([self.completer, "__complete", "fish", line], env=self.environment, text=True, check=True,
-                              stdout=subprocess.PIPE, timeout=HANG_LIMIT_S).stdout.splitlines()
+        return subprocess.run(
+            [self.completer, "__complete", "fish", line], env=self.environment, text=True, check=True, stdout=subprocess.PIPE, timeout=HANG_LIMIT_S
+        ).stdout.splitlines()
 
     def test_names_of_the_store(self) -> None:
         self.ctl("put", "config/checkout", "{}")
         self.ctl("put", "config/checkout@eu", "{}")
-        lock = subprocess.Popen([CTL, "lock", "run", f"--ttl={LONG_TTL_S}", "jobs/backup", "--", "sleep", "1000"],
-                                env=self.environment)
+        lock = subprocess.Popen([CTL, "lock", "run", f"--ttl={LONG_TTL_S}", "jobs/backup", "--", "sleep", "1000"], env=self.environment)
         self.addCleanup(lock.wait)
         self.addCleanup(lock.terminate)
         wait_until(lambda: "jobs/backup\t" in self.complete("conclavectl lock "), HANG_LIMIT_S, "the lock")
@@ -258,8 +267,7 @@ class CompletionTest(TerminalTest):
 
     def test_silent_and_quick_without_a_store(self) -> None:
         self.check_gives_up_silently(f"conclavectl --endpoints {UNUSED_ENDPOINT} get a")
-        self.write_contexts(f"current: a\ncontexts:\n  a:\n    endpoints: {UNUSED_ENDPOINT}\n    user: u\n"
-                            f"    password_command: sleep {2 * HANG_LIMIT_S}\n")
+        self.write_contexts(f"current: a\ncontexts:\n  a:\n    endpoints: {UNUSED_ENDPOINT}\n    user: u\n    password_command: sleep {2 * HANG_LIMIT_S}\n")
         del self.environment["ETCDCTL_ENDPOINTS"]
         self.check_gives_up_silently("conclavectl get a")
 
@@ -269,7 +277,8 @@ class ContextTest(TerminalTest):
         path = self.write_contexts(
             f"# mine\ncontexts:\n  test:\n    endpoints: {CLUSTER.endpoints[0]}\n"
             "    user: ann\n    password_command: echo hunter2\n"
-            f"  plain:\n    endpoints: [{', '.join(CLUSTER.endpoints)}]\n")
+            f"  plain:\n    endpoints: [{', '.join(CLUSTER.endpoints)}]\n"
+        )
         with open(path, encoding="utf-8") as stream:
             before = stream.read()
         self.assertEqual(self.ctl("context", "use", "plain").stdout, "Now in use: plain\n")
@@ -279,8 +288,7 @@ class ContextTest(TerminalTest):
         self.assertEqual(os.listdir(os.path.dirname(path)), ["contexts.yaml"])
         del self.environment["ETCDCTL_ENDPOINTS"]
         self.assertEqual(self.ctl("put", "by-context", "yes").stdout, "OK\n")
-        for arguments in (["context", "show", "test"], ["context", "show", "test", "-w", "json"],
-                          ["context", "list"], ["context", "list", "-w", "json"]):
+        for arguments in (["context", "show", "test"], ["context", "show", "test", "-w", "json"], ["context", "list"], ["context", "list", "-w", "json"]):
             done = self.ctl(*arguments)
             self.assertEqual(done.returncode, 0)
             self.assertIn("test", done.stdout)
@@ -291,8 +299,10 @@ class ContextTest(TerminalTest):
     def test_password_is_in_no_process_list(self) -> None:
         listed = os.path.join(self.directory, "processes")
         password = f"hunter2-{os.getpid()}"  # the list also has the processes of other tests
-        self.write_contexts(f"current: a\ncontexts:\n  a:\n    endpoints: {CLUSTER.endpoints[0]}\n    user: ann\n"
-                            f"    password_command: cat /proc/[0-9]*/cmdline > {listed} 2>/dev/null; echo {password}\n")
+        self.write_contexts(
+            f"current: a\ncontexts:\n  a:\n    endpoints: {CLUSTER.endpoints[0]}\n    user: ann\n"
+            f"    password_command: cat /proc/[0-9]*/cmdline > {listed} 2>/dev/null; echo {password}\n"
+        )
         del self.environment["ETCDCTL_ENDPOINTS"]
         self.ctl("get", "a")
         with open(listed, "rb") as stream:
@@ -303,8 +313,7 @@ class ContextTest(TerminalTest):
     def test_says_what_is_wrong_with_the_file(self) -> None:
         path = self.write_contexts("contexts:\n\ttest:\n")
         done = self.ctl("get", "a")
-        self.assertEqual((done.returncode, done.stderr),
-                         (3, f"Error: {path}, line 2: it is indented with a tab: YAML wants spaces\n"))
+        self.assertEqual((done.returncode, done.stderr), (3, f"Error: {path}, line 2: it is indented with a tab: YAML wants spaces\n"))
         self.assertEqual(self.ctl("--context=", "put", "a", "b").stdout, "OK\n")
         self.assertEqual(self.ctl("version").returncode, 0)
 
@@ -350,9 +359,16 @@ class EscapeTest(TerminalTest):
         name = self.CONTROLS
         self.addCleanup(self.ctl, "role", "delete", name)
         self.addCleanup(self.ctl, "user", "delete", name)
-        for command in (["role", "add", name], ["role", "grant-permission", name, "read", name], ["role", "get", name],
-                        ["role", "list"], ["user", "add", name, "--no-password"], ["user", "grant-role", name, name],
-                        ["user", "get", name, "--detail"], ["user", "list"]):
+        for command in (
+            ["role", "add", name],
+            ["role", "grant-permission", name, "read", name],
+            ["role", "get", name],
+            ["role", "list"],
+            ["user", "add", name, "--no-password"],
+            ["user", "grant-role", name, name],
+            ["user", "get", name, "--detail"],
+            ["user", "list"],
+        ):
             self.assertIn(self.ESCAPED, self.shown(*command))
         self.assertIn(r"\u009b\u202eü", self.shown("user", "list", "-w", "json"))
 
@@ -360,8 +376,7 @@ class EscapeTest(TerminalTest):
         name = "a\nb\x7f\U000e0041"
         self.addCleanup(self.ctl, "role", "delete", name)
         self.addCleanup(self.ctl, "user", "delete", name)
-        for command in (["role", "add", name], ["user", "add", name, "--no-password"], ["user", "grant-role", name, name],
-                        ["user", "get", name, "--detail"]):
+        for command in (["role", "add", name], ["user", "add", name, "--no-password"], ["user", "grant-role", name, name], ["user", "get", name, "--detail"]):
             self.assertNotIn("a\nb", self.shown(*command))
         self.assertIn(name, json.loads(self.shown("user", "list", "-w", "json"))["users"])
 
@@ -439,9 +454,11 @@ class TopTest(TerminalTest):
 
     def sample(self, complete: str, *flags: str) -> subprocess.CompletedProcess:
         """Returns the first run of `top` whose output matches `complete`."""
+
         def take() -> subprocess.CompletedProcess | None:
             done = self.ctl("top", "--interval", "200ms", *flags)
             return done if TIMING or re.search(complete, done.stdout) else None
+
         return wait_until(take, HANG_LIMIT_S, f"a sample that matches {complete!r}")
 
     def check_sample(self, endpoints: list[str], count: int) -> None:

@@ -1,6 +1,6 @@
 """`conclavectl undelete` against a real server.
 
-    python3 -m e2e ctl_undelete [unittest's arguments]
+python3 -m e2e ctl_undelete [unittest's arguments]
 """
 
 import unittest
@@ -49,8 +49,10 @@ class UndeleteTest(unittest.TestCase):
         revision = self.put({b"a": b"1", b"b": b"1", b"c": b"1", b"d": b"1"})
         self.delete_all()
         self.put({b"b": b"2", b"c": b"1"})
-        self.assertEqual(self.undelete("a", "d", "--rev", revision, "--overwrite", "--dry-run"),
-                         f'restore "a"\noverwrite "b"\nWould restore 2 of 3 keys from revision {revision} (1 unchanged, 0 skipped)\n')
+        self.assertEqual(
+            self.undelete("a", "d", "--rev", revision, "--overwrite", "--dry-run"),
+            f'restore "a"\noverwrite "b"\nWould restore 2 of 3 keys from revision {revision} (1 unchanged, 0 skipped)\n',
+        )
         self.assertEqual(self.stored(), {b"b": b"2", b"c": b"1"})
         self.assertIn('skip "b": it exists', self.undelete("a", "d", "--rev", revision))
         self.assertEqual(self.stored(), {b"a": b"1", b"b": b"2", b"c": b"1"})
@@ -72,8 +74,11 @@ class UndeleteTest(unittest.TestCase):
 
     def test_skips_the_keys_of_locks_and_elections(self) -> None:
         now = b"1798128000000000000"
-        locks = {26: [b"l/1a", b"l/read/1a", b"l/write/1a", b"l.semaphore.1a", b"election/e/26", b"l/read/" + now, b"l/write/" + now, b"l/waiters/" + now],
-                 -26: [b"l/-1a", b"l/ffffffffffffffe6"], 27: [b"l/1a/step-down", b"l/hold-at-least"]}
+        locks = {
+            26: [b"l/1a", b"l/read/1a", b"l/write/1a", b"l.semaphore.1a", b"election/e/26", b"l/read/" + now, b"l/write/" + now, b"l/waiters/" + now],
+            -26: [b"l/-1a", b"l/ffffffffffffffe6"],
+            27: [b"l/1a/step-down", b"l/hold-at-least"],
+        }
         for lease, keys in locks.items():
             self.store.call("Lease.LeaseGrant", ID=lease, TTL=LONG_TTL_S)
             self.put(dict.fromkeys(keys, b""), lease)
@@ -131,8 +136,16 @@ class UndeleteTest(unittest.TestCase):
     def test_names_the_key_that_the_user_may_not_write(self) -> None:
         revision = self.put({b"a": b"1", b"b": b"2", b"c": b"3"})
         self.delete_all()
-        for command in ("user add root:secret", "user grant-role root root", "user add app:secret", "role add app", "user grant-role app app",
-                        "role grant-permission app read a z", "role grant-permission app write a", "auth enable"):
+        for command in (
+            "user add root:secret",
+            "user grant-role root root",
+            "user add app:secret",
+            "role add app",
+            "user grant-role app app",
+            "role grant-permission app read a z",
+            "role grant-permission app write a",
+            "auth enable",
+        ):
             run_ctl("--endpoints", self.endpoint, *command.split())
         said = self.undelete("a", "z", "--rev", revision, "--user", "app:secret", status=1)
         self.assertRegex(said, 'cannot restore "b": .*permission denied.*; 1 keys before it were restored')

@@ -67,8 +67,14 @@ class HelpTest(UsabilityTest):
         self.assertIn("--command-timeout DURATION", self.output("options"))
 
     def test_typo_gets_a_suggestion_and_no_help(self) -> None:
-        for typed, meant in (("wacth a", "watch"), ("member lsit", "list"), ("get --prefx a", "--prefix"),
-                             ("--verison", "--version"), ("lease --hlep", "--help"), ("--debgu get key", "--debug")):
+        for typed, meant in (
+            ("wacth a", "watch"),
+            ("member lsit", "list"),
+            ("get --prefx a", "--prefix"),
+            ("--verison", "--version"),
+            ("lease --hlep", "--help"),
+            ("--debgu get key", "--debug"),
+        ):
             done = self.ctl(*typed.split())
             self.assertEqual((done.returncode, done.stdout, done.stderr.splitlines()[1:]), (1, "", [f'Did you mean "{meant}"?']))
 
@@ -138,8 +144,11 @@ class ErrorTest(UsabilityTest):
         address = self.cluster(tls=Tls(authority.cert, authority.issue(sans="IP:127.0.0.1"), authority.issue())).members[0].client_address
         self.expect(address, "the server expects TLS")
         self.expect(f"https://{address}", "the server's certificate is signed by an unknown CA (CN=ours)", "get", "k", "--cacert", other.cert)
-        self.expect(f"https://{address}".replace("127.0.0.1", "localhost"),
-                    "the server's certificate is not valid for this host name or address, only for 127.0.0.1", *trust)
+        self.expect(
+            f"https://{address}".replace("127.0.0.1", "localhost"),
+            "the server's certificate is not valid for this host name or address, only for 127.0.0.1",
+            *trust,
+        )
         # The server's alert can be lost when it closes the connection, and then the message says "may require".
         self.until(" a client certificate, and none is configured\n", "--endpoints", address, *trust)
         self.expect(self.tls_server(authority.issue(from_days=-3, to_days=-1)), "the server's certificate expired on 2", *trust)
@@ -190,8 +199,7 @@ class StatusTest(UsabilityTest):
         for package in ("client/python", "jepsen-style-tests/tools/pytest-conclave"):
             self.assertIn(f'\nversion = "{version}"\n', (REPOSITORY / package / "pyproject.toml").read_text())
         self.assertIn(f"conclavectl version: {version}\n", self.output("--version"))
-        self.assertEqual(subprocess.check_output([SERVER, "--version"], text=True),
-                         f"etcd Version: 3.6.14\nconclave Version: {version}\nGit SHA: {commit}\n")
+        self.assertEqual(subprocess.check_output([SERVER, "--version"], text=True), f"etcd Version: 3.6.14\nconclave Version: {version}\nGit SHA: {commit}\n")
         self.cluster()
         self.until(f" Conclave {version} ({commit}) ", "status")
         self.until(f'"version":"Conclave {version}","commit":"{commit}"', "status", "-w", "json")

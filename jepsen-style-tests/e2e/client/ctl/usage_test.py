@@ -26,9 +26,11 @@ class UsageTest(ToolTest):
         return done.stdout
 
     def put(self, pairs: dict[bytes, bytes]) -> None:
-        post(self.servers.members[0], "kv/txn", {"success": [
-            {"request_put": {"key": base64.b64encode(key).decode(), "value": base64.b64encode(value).decode()}}
-            for key, value in pairs.items()]})
+        post(
+            self.servers.members[0],
+            "kv/txn",
+            {"success": [{"request_put": {"key": base64.b64encode(key).decode(), "value": base64.b64encode(value).decode()}} for key, value in pairs.items()]},
+        )
 
     def test_totals_equal_a_scan_and_leave_out_history(self) -> None:
         self.cluster(flags=("--max-txn-ops=1000",))
@@ -56,8 +58,14 @@ class UsageTest(ToolTest):
 
     def test_bad_options_are_rejected(self) -> None:
         self.cluster()
-        for option, error in (("--depth=0", "from 1 to 16"), ("--depth=17", "from 1 to 16"), ("--limit=1001", "from 1 to 1000"),
-                              ("--separator=::", "one byte"), ("jobs/", "no arguments"), ("-w=fields", "output format")):
+        for option, error in (
+            ("--depth=0", "from 1 to 16"),
+            ("--depth=17", "from 1 to 16"),
+            ("--limit=1001", "from 1 to 1000"),
+            ("--separator=::", "one byte"),
+            ("jobs/", "no arguments"),
+            ("-w=fields", "output format"),
+        ):
             done = self.ctl("usage", option)
             self.assertNotEqual(done.returncode, 0, option)
             self.assertIn(error, done.stderr)
@@ -67,9 +75,16 @@ class UsageTest(ToolTest):
     def test_needs_read_permission_on_the_whole_prefix(self) -> None:
         self.cluster()
         self.put({b"app/a/1": b"v", b"apple": b"v"})
-        for command in ("user add root:secret", "user grant-role root root", "user add ada:secret", "role add app",
-                        "user grant-role ada app", "role grant-permission app read --prefix app/",
-                        "role grant-permission app write --prefix other/", "auth enable"):
+        for command in (
+            "user add root:secret",
+            "user grant-role root root",
+            "user add ada:secret",
+            "role add app",
+            "user grant-role ada app",
+            "role grant-permission app read --prefix app/",
+            "role grant-permission app write --prefix other/",
+            "auth enable",
+        ):
             self.output(*command.split())
         self.assertIn("app/a/", self.output("usage", "--user=ada:secret", "--prefix=app/"))
         self.assertIn("apple", self.output("usage", "--user=root:secret"))

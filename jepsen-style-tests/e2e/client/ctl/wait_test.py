@@ -1,6 +1,6 @@
 """How `lock run` and `elect run` wait: time limits, --hold-at-least, messages, and what the command inherits.
 
-    python3 -m e2e ctl_wait [unittest's arguments]
+python3 -m e2e ctl_wait [unittest's arguments]
 """
 
 import re
@@ -162,7 +162,15 @@ class WaitTest(ToolTest):
         show = ("ttl", "--", "sh", "-c", '"$0" lease timetolive "${ETCD_LOCK_KEY#*/}"', CTL)
         for ttl in ("90", "90s", "1m30s", "89.5"):
             self.assertIn("TTL(90s)", self.ctl("lock", "run", "--ttl", ttl, *show).stdout)
-        for flags, status in (("--ttl=0", 128), ("--wait=-1", 128), ("--hold-at-least=-1s", 128), ("--try --wait=1", 128),
-                              ("-E 256", 128), ("--wait=soon", 1), ("--wait=", 1), ("--ttl=99999999999999999999", 1)):
+        for flags, status in (
+            ("--ttl=0", 128),
+            ("--wait=-1", 128),
+            ("--hold-at-least=-1s", 128),
+            ("--try --wait=1", 128),
+            ("-E 256", 128),
+            ("--wait=soon", 1),
+            ("--wait=", 1),
+            ("--ttl=99999999999999999999", 1),
+        ):
             done = self.ctl("lock", "run", *flags.split(), "bad", *ECHO)
             self.assertEqual((done.returncode, done.stdout), (status, ""), flags)

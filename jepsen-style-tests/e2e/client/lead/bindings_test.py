@@ -50,11 +50,24 @@ class ScriptedCases(Cases):
 
     def test_passes_options_and_keeps_the_password_off_the_command_line(self):
         self.environment |= {"ETCDCTL_PASSWORD": "old", "A": "old", "AB": "kept"}
-        service, child = self.scripted_leader(value="-v w", fast_failover=1, failover_delay=250, endpoints="e", certs_dir="/d",
-                                              user="u", password="secret", env="A=new")
-        self.assertCountEqual(child.strings("cmdline")[3:], [
-            "candidate", f"--ttl={FAR_MS}ms", "--value=-v w", "--fast-failover", f"--pid={service.process.pid}", "--failover-delay=250ms",
-            "--endpoints=e", "--certs-dir=/d", "--", self.name])
+        service, child = self.scripted_leader(
+            value="-v w", fast_failover=1, failover_delay=250, endpoints="e", certs_dir="/d", user="u", password="secret", env="A=new"
+        )
+        self.assertCountEqual(
+            child.strings("cmdline")[3:],
+            [
+                "candidate",
+                f"--ttl={FAR_MS}ms",
+                "--value=-v w",
+                "--fast-failover",
+                f"--pid={service.process.pid}",
+                "--failover-delay=250ms",
+                "--endpoints=e",
+                "--certs-dir=/d",
+                "--",
+                self.name,
+            ],
+        )
         variables = [text for text in child.strings("environ") if text.startswith(("ETCDCTL_USER=", "ETCDCTL_PASSWORD=", "A=", "AB="))]
         self.assertCountEqual(variables, ["ETCDCTL_USER=u", "ETCDCTL_PASSWORD=secret", "A=new", "AB=kept"])
 
@@ -157,8 +170,10 @@ class ScriptedCases(Cases):
 
     def test_a_forked_process_neither_leads_nor_resigns(self):
         service, child = self.scripted_leader()
-        self.assertEqual([service.ask(command).split()[0] for command in ("fork", "state", "wait 1", "get x6b", "watchdog 1", "resign", "exit")],
-                         ["ok", "over", "stop", "lost", "ok", "ok", "ok"])
+        self.assertEqual(
+            [service.ask(command).split()[0] for command in ("fork", "state", "wait 1", "get x6b", "watchdog 1", "resign", "exit")],
+            ["ok", "over", "stop", "lost", "ok", "ok", "ok"],
+        )
         self.assertEqual((child.ask("ping"), service.ask("state")), ("pong", "holds work"))
 
     def test_output_to_closed_standard_streams_does_not_reach_the_child(self):

@@ -11,8 +11,13 @@ import sys
 
 import conclave
 
-STATUSES = {conclave.Timeout: "timeout", conclave.Cancelled: "cancelled", conclave.Lost: "lost", conclave.Rejected: "rejected",
-            conclave.OutcomeUnknown: "unknown"}
+STATUSES = {
+    conclave.Timeout: "timeout",
+    conclave.Cancelled: "cancelled",
+    conclave.Lost: "lost",
+    conclave.Rejected: "rejected",
+    conclave.OutcomeUnknown: "unknown",
+}
 
 
 def data(word):
@@ -69,6 +74,7 @@ class Driver:
     def threads(self):
         def round_trip(key):
             return self.lead.put(key, key) and self.lead.get(key) == key
+
         with concurrent.futures.ThreadPoolExecutor(70) as pool:
             assert all(pool.map(round_trip, (b"thread-%d" % number for number in range(70))))
 

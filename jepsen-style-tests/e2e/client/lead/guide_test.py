@@ -147,17 +147,23 @@ class Full(GuideTest):
 
     def test_the_header_has_no_warnings_and_c_and_cpp_files_share_a_candidate(self):
         shutil.copy(REPOSITORY / "client/c/conclave_lead.h", self.folder)
-        (self.folder / "a.c").write_text('#include "conclave_lead.h"\nint fail(conclave_lead* lead) { return conclave_lead_delete(lead, "k") == CONCLAVE_LOST; }\n')
-        (self.folder / "b.cc").write_text('#include <string>\n#include "conclave_lead.h"\nextern "C" int fail(conclave_lead*);\n'
-                                          'int main() { return !fail(conclave_lead_new("a", nullptr)) || !*conclave_lead_error(); }\n')
+        (self.folder / "a.c").write_text(
+            '#include "conclave_lead.h"\nint fail(conclave_lead* lead) { return conclave_lead_delete(lead, "k") == CONCLAVE_LOST; }\n'
+        )
+        (self.folder / "b.cc").write_text(
+            '#include <string>\n#include "conclave_lead.h"\nextern "C" int fail(conclave_lead*);\n'
+            'int main() { return !fail(conclave_lead_new("a", nullptr)) || !*conclave_lead_error(); }\n'
+        )
         flags = "-O2 -D_FORTIFY_SOURCE=2 -pthread -Werror -Wall -Wextra -Wpedantic -Wconversion -Wsign-conversion -Wshadow -Wcast-qual -Wformat=2"
         for c, cpp in (("gcc -fkeep-inline-functions", "g++ -fkeep-inline-functions"), ("clang-16", "clang++-16")):
             self.shell(f"{c} -std=c99 {flags} -c a.c; {cpp} -std=c++17 {flags} -Wold-style-cast -Wzero-as-null-pointer-constant b.cc a.o; ./a.out")
 
     def test_pip_installs_a_wheel_a_checkout_and_a_git_url(self):
         shutil.copytree(REPOSITORY / "client/python", self.folder / "client/python", ignore=shutil.ignore_patterns("__pycache__"))
-        self.shell("git init -q; git add .; git -c user.name=test -c user.email=test@localhost commit -qm test\n"
-                   f"{sys.executable} -m venv venv; venv/bin/pip wheel ./client/python")
+        self.shell(
+            "git init -q; git add .; git -c user.name=test -c user.email=test@localhost commit -qm test\n"
+            f"{sys.executable} -m venv venv; venv/bin/pip wheel ./client/python"
+        )
         version = re.search(r"\d+\.\d+\.\d+", self.ctl("version"))[0]
         wheel = f"conclave_lead-{version}-py3-none-any.whl"
         with zipfile.ZipFile(self.folder / wheel) as archive:

@@ -148,6 +148,7 @@ class Quick(ProtocolTest):
     def test_stop_keeps_the_leadership_until_resign(self):
         def step_down(_):
             self.closing(Program([CTL, "elect", "--step-down", self.name], self.environment, stderr=subprocess.DEVNULL))
+
         for cause in (lambda child: child.send("watchdog 1"), lambda child: child.process.terminate(), step_down):
             child = self.leader()
             cause(child)
@@ -177,8 +178,12 @@ class Quick(ProtocolTest):
         self.assertGreaterEqual(boot_ms(), killed + 200)
 
     def test_rejects_invalid_flags_and_never_prompts(self):
-        for flags, text in (("--fast-failover", "--pid"), (f"--fast-failover --pid={os.getppid()}", "parent"), ("--user=app", "password"),
-                            ("--failover-delay=1s", "--fast-failover")):
+        for flags, text in (
+            ("--fast-failover", "--pid"),
+            (f"--fast-failover --pid={os.getppid()}", "parent"),
+            ("--user=app", "password"),
+            ("--failover-delay=1s", "--fast-failover"),
+        ):
             self.assertIn(text, self.child(*flags.split()).expect("error")[0])
 
     def test_an_unknown_flag_exits_without_ready(self):
@@ -293,8 +298,12 @@ class Slow(ProtocolTest):
         standby.expect("leading")
 
     def test_the_lease_lasts_until_the_deadline_without_a_resignation(self):
-        for cause in (lambda child: child.socket.shutdown(socket.SHUT_RDWR), lambda child: child.send("nonsense"),
-                      lambda child: child.process.terminate(), lambda child: child.process.kill()):
+        for cause in (
+            lambda child: child.socket.shutdown(socket.SHUT_RDWR),
+            lambda child: child.send("nonsense"),
+            lambda child: child.process.terminate(),
+            lambda child: child.process.kill(),
+        ):
             child = self.leader("--fast-failover", f"--pid={os.getpid()}", ttl=3)
             cause(child)
             self.await_expiry(child)
@@ -307,8 +316,11 @@ class Slow(ProtocolTest):
         self.await_expiry(child)
 
     def test_pongs_extend_no_deadline_after_a_stop_or_an_error(self):
-        for cause, kind in ((lambda child: child.send("watchdog 1"), "stop"), (lambda child: child.process.terminate(), "stop"),
-                            (lambda child: child.send("nonsense"), "error")):
+        for cause, kind in (
+            (lambda child: child.send("watchdog 1"), "stop"),
+            (lambda child: child.process.terminate(), "stop"),
+            (lambda child: child.send("nonsense"), "error"),
+        ):
             child = self.leader(ttl=3)
             cause(child)
             child.expect(kind)

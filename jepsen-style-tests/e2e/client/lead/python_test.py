@@ -61,6 +61,7 @@ class PythonTest(ElectionTest):
         def interrupt():
             self.await_queue(2)
             os.kill(os.getpid(), signal.SIGINT)
+
         self.addCleanup(signal.signal, signal.SIGINT, signal.signal(signal.SIGINT, signal.default_int_handler))
         with self.candidate():
             threading.Thread(target=interrupt).start()
@@ -76,6 +77,7 @@ class PythonTest(ElectionTest):
                 lead.put("", "an empty key is rejected")
             (lead.request_stop if len(tokens) == 2 else candidate.cancel)()
             self.assertTrue(lead.wait(HANG_LIMIT_S))
+
         with self.assertLogs("conclave"), mock.patch("conclave._candidate.RETRY_DELAY", 0):
             candidate.run(work)
         self.assertEqual((len(set(tokens)), self.queue()), (3, []))
@@ -100,6 +102,7 @@ class PythonTest(ElectionTest):
                 await asyncio.wait([task])
                 self.assertTrue(task.cancelled())
                 self.await_queue(left)
+
         asyncio.run(asyncio.wait_for(main(), HANG_LIMIT_S))
 
     def test_logs_why_each_term_ended(self):
@@ -132,6 +135,7 @@ class PythonTest(ElectionTest):
             assert len(tokens) > 1, "the first term fails"
             lead.wait()
             lead.put(self.name, "finished")
+
         with self.assertLogs("conclave", "ERROR"), mock.patch("conclave._candidate.RETRY_DELAY", 0):
             self.addCleanup(first.start(work).stop)
             eventually(lambda: len(tokens) == 2)

@@ -11,8 +11,11 @@ from e2e.support.process_tree import CONTAINER, freeze, kill_together
 from e2e.support.settings import CTL
 
 PIDFD_OPEN = 434
-WITHOUT_PIDFD = (sys.executable, "-c", f"import os, runpy, sys; runpy.run_path({old_kernel.__file__!r})['forbid_newer_calls']({PIDFD_OPEN}); "
-                                       "os.execv(sys.argv[1], sys.argv[1:])")
+WITHOUT_PIDFD = (
+    sys.executable,
+    "-c",
+    f"import os, runpy, sys; runpy.run_path({old_kernel.__file__!r})['forbid_newer_calls']({PIDFD_OPEN}); os.execv(sys.argv[1], sys.argv[1:])",
+)
 
 
 class Quick(ServiceTest):

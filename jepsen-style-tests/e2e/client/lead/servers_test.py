@@ -67,8 +67,15 @@ class Servers(ServiceTest):
         elif self.variant == "Celery":
             command = celery("worker", "--concurrency=2", "--without-mingle", "--without-gossip", "--without-heartbeat")
         else:
-            command = [python(), "-m", "gunicorn", "--workers=2", f"--worker-class={self.variant}", f"--bind=unix:{node}.socket",
-                       "jobs:asgi" if "uvicorn" in self.variant else "jobs:wsgi"]
+            command = [
+                python(),
+                "-m",
+                "gunicorn",
+                "--workers=2",
+                f"--worker-class={self.variant}",
+                f"--bind=unix:{node}.socket",
+                "jobs:asgi" if "uvicorn" in self.variant else "jobs:wsgi",
+            ]
         wrapper = [CTL, "elect", "run", "--signal-main-only", "--fast-failover", f"--ttl={SHORT_TTL_S}", f"--value={node}", self.name, "--"]
         self.nodes.append(self.spawn(*(wrapper if self.wrapped else []), *command, NODE=node))
 
@@ -112,8 +119,13 @@ class Servers(ServiceTest):
         self.wrapped, self.nodes = wrapped, []
         self.use_own_cluster()
         del self.environment["ETCDCTL_COMMAND_TIMEOUT"]
-        self.environment |= {"ELECTION": self.name, "TTL_MS": f"{SHORT_TTL_S}000", "DELAY_MS": "0", "PYTHONDONTWRITEBYTECODE": "1",
-                             "PYTHONPATH": f"{self.environment['PYTHONPATH']}:{SERVERS}"}
+        self.environment |= {
+            "ELECTION": self.name,
+            "TTL_MS": f"{SHORT_TTL_S}000",
+            "DELAY_MS": "0",
+            "PYTHONDONTWRITEBYTECODE": "1",
+            "PYTHONPATH": f"{self.environment['PYTHONPATH']}:{SERVERS}",
+        }
         (self.folder / "journal").touch()
         (self.folder / "tasks").mkdir()
         if self.variant == "JVM":

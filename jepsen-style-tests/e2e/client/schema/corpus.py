@@ -44,8 +44,13 @@ def check_suite(program: str, folder: pathlib.Path) -> tuple[int, list[str]]:
     passed, failures = 0, []
     for draft, uri in DRAFTS.items():
         groups = [group for path in sorted((folder / draft).glob("*.json")) for group in json.loads(path.read_text())]
-        cases = [{"schema": {"$schema": uri} | group["schema"] if isinstance(group["schema"], dict) else group["schema"],
-                  "values": [test["data"] for test in group["tests"]]} for group in groups]
+        cases = [
+            {
+                "schema": {"$schema": uri} | group["schema"] if isinstance(group["schema"], dict) else group["schema"],
+                "values": [test["data"] for test in group["tests"]],
+            }
+            for group in groups
+        ]
         for group, answer in zip(groups, judge(program, cases), strict=True):
             if answer == [test["valid"] for test in group["tests"]]:
                 passed += len(answer)
@@ -75,8 +80,11 @@ def generate(schema: Any, root: Any, choose: random.Random, depth: int = 8) -> A
     kind = choose.choice(kind) if isinstance(kind, list) else kind
     if kind == "object":
         parts = schema.get("properties", {"a": schema.get("additionalProperties")})
-        return {key: generate(part, root, choose, depth - 1) for key, part in parts.items()
-                if key in schema.get("required", []) or choose.random() < 2 / (len(parts) + 2)}
+        return {
+            key: generate(part, root, choose, depth - 1)
+            for key, part in parts.items()
+            if key in schema.get("required", []) or choose.random() < 2 / (len(parts) + 2)
+        }
     if kind == "array":
         return [generate(schema.get("items"), root, choose, depth - 1) for _ in range(choose.randrange(3))]
     types: dict[str, type] = {"string": str, "boolean": bool, "null": type(None)}
@@ -114,8 +122,11 @@ def check_real(program: str, folder: pathlib.Path) -> list[str]:
             continue
         compared += len(values)
         valid += sum(expected)
-        failures += [f"{path.name}: {json.dumps(value)} is {'valid' if ours else 'invalid'} only here"
-                     for value, ours, theirs in zip(values, answer, expected, strict=True) if ours != theirs]
+        failures += [
+            f"{path.name}: {json.dumps(value)} is {'valid' if ours else 'invalid'} only here"
+            for value, ours, theirs in zip(values, answer, expected, strict=True)
+            if ours != theirs
+        ]
     print(f"{accepted} of {contained} self-contained schemas are accepted; {compared} values compared, {valid} of them valid")
     if accepted == 0 or accepted < 0.95 * contained:
         failures.append("too few schemas are accepted")

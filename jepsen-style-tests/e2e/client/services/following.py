@@ -28,6 +28,7 @@ def wait_for_view(driver: Driver, wanted: str) -> None:
         driver.say("show")
         views.append(" ".join(driver.line("sees")[1:]))
         return views[-1] == wanted
+
     try:
         wait_until(shown, HANG_LIMIT_S, wanted)
     finally:
@@ -66,8 +67,7 @@ def restore(new_token: bool) -> None:
 
 def few_streams() -> None:
     """200 watchers and 50 sessions fit in the 8 streams that the server allows."""
-    with Cluster(Binary.of(SERVER), flags=("--max-concurrent-streams=8",), steady=True) as cluster, \
-            Driver(DRIVER, cluster, "crowd") as driver:
+    with Cluster(Binary.of(SERVER), flags=("--max-concurrent-streams=8",), steady=True) as cluster, Driver(DRIVER, cluster, "crowd") as driver:
         assert driver.line("crowd")[1:] == ["heard", "200", "renewed", "50"]
     print("200 watchers and 50 sessions work on 8 streams", flush=True)
 

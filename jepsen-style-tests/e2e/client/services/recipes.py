@@ -33,10 +33,12 @@ def etcdctl(cluster: Cluster, *arguments: str) -> list[str]:
 
 def wait_queued(cluster: Cluster, name: str, after: int, *flags: str) -> int:
     """Blocks until the election has a key that was created after this revision, and returns that key's revision."""
+
     def newer() -> int:
         listed = subprocess.check_output(etcdctl(cluster, "get", "--prefix", f"{name}/", "-w", "json", *flags))
         newest = max((pair["create_revision"] for pair in json.loads(listed).get("kvs", [])), default=0)
         return newest if newest > after else 0
+
     return wait_until(newer, HANG_LIMIT_S, f"another candidate for {name}")
 
 
@@ -52,6 +54,7 @@ def replace_leader(cluster: Cluster, meanwhile: Callable[[], None]) -> None:
 
 def hand_over(program: str, cluster: Cluster, rounds: int, timing: bool) -> None:
     """A leading service is killed, and another one leads; one that releases hands over at once."""
+
     def measure(name: str, ttl: str, step_down: Callable[[Driver], None]) -> float:
         with Driver(program, cluster, "lead", name, ttl) as leader:
             token = int(leader.line("leads")[1])
@@ -65,8 +68,7 @@ def hand_over(program: str, cluster: Cluster, rounds: int, timing: bool) -> None
 
     killed_s = max(measure(f"killed{number}", str(TTL_S), Driver.kill) for number in range(rounds))
     released_s = max(measure(f"released{number}", LONG_TTL, lambda leader: leader.say("release")) for number in range(rounds))
-    print(f"another leads after kill -9: {killed_s:.2f} s at most, TTL {TTL_S} s; after a release: "
-          f"{1000 * released_s:.0f} ms at most", flush=True)
+    print(f"another leads after kill -9: {killed_s:.2f} s at most, TTL {TTL_S} s; after a release: {1000 * released_s:.0f} ms at most", flush=True)
     if timing:
         assert killed_s <= TTL_S + AT_ONCE_S, "a killed leader was not replaced when its TTL was over"
         assert released_s <= AT_ONCE_S, "a release was not followed at once"
@@ -100,6 +102,7 @@ def leaders_of_the_store(program: str, cluster: Cluster, kills: int, timing: boo
 
 def turns_with_etcdctl(program: str, cluster: Cluster) -> None:
     """etcdctl, whose elections and locks are Go's package concurrency, and the library take turns."""
+
     def go_on(process: subprocess.Popen) -> str:
         assert process.stdout is not None
         signal.alarm(HANG_LIMIT_S)
@@ -162,9 +165,15 @@ def standing_still(program: str, cluster: Cluster, exact: bool, timing: bool) ->
 def signed_in(program: str) -> None:
     """An etcd that asks for users forgets their tokens when it starts again: a leader and a candidate sign in anew."""
     with Cluster(Binary.of("etcd"), size=1, flags=("--bcrypt-cost=4",)) as cluster:
-        for command in ("user add root:secret", "user add service:pass", "role add services",
-                        "role grant-permission services readwrite users/ users0", "user grant-role service services",
-                        "user grant-role root root", "auth enable"):
+        for command in (
+            "user add root:secret",
+            "user add service:pass",
+            "role add services",
+            "role grant-permission services readwrite users/ users0",
+            "user grant-role service services",
+            "user grant-role root root",
+            "auth enable",
+        ):
             subprocess.run(etcdctl(cluster, *command.split()), check=True, stdout=subprocess.DEVNULL)
         member = cluster.members[0]
         with Driver(program, cluster, "lead", "users/leader", LONG_TTL, user="service:pass@") as leader:
@@ -194,6 +203,7 @@ def main(arguments: argparse.Namespace) -> int:
 
     def give_up(*_: object) -> None:
         raise TimeoutError("no line in time")
+
     signal.signal(signal.SIGALRM, give_up)
     steps: list[Callable[[Cluster], None]] = [
         lambda cluster: hand_over(DRIVER, cluster, 20 if thorough else 2, timing),

@@ -24,8 +24,9 @@ LIMIT_S = 90
 def use(cluster: Cluster, command: list[str]) -> bool:
     """Runs the client's program and kills the leader when it says so; whether all went well."""
     urls = [member.client_url for member in cluster.members]
-    with subprocess.Popen(["setpriv", "--pdeathsig", "KILL", "--", *command, *urls], text=True, bufsize=1,
-                          stdin=subprocess.PIPE, stdout=subprocess.PIPE) as client:
+    with subprocess.Popen(
+        ["setpriv", "--pdeathsig", "KILL", "--", *command, *urls], text=True, bufsize=1, stdin=subprocess.PIPE, stdout=subprocess.PIPE
+    ) as client:
         assert client.stdin is not None and client.stdout is not None
         try:
             said = client.stdout.readline().strip()

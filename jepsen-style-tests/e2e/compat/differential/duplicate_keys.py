@@ -11,8 +11,7 @@ def writes_a_key_twice(message) -> bool:
     """Whether a key is put that another operation writes as well, unless only one of the two can be carried out."""
     writes = [write for name in ("success", "failure") for write in _writes(getattr(message, name), (name,))]
     puts = [(path, span[0]) for path, span, is_put in writes if is_put]
-    return any(_contains(span, key) and path != other and not _exclude(path, other)
-               for path, key in puts for other, span, _ in writes)
+    return any(_contains(span, key) and path != other and not _exclude(path, other) for path, key in puts for other, span, _ in writes)
 
 
 def reference_refuses(message) -> bool:
@@ -53,8 +52,7 @@ def _contains(span: Span, key: bytes) -> bool:
 
 def _reference_puts(operations) -> tuple[set[bytes], list[Span]]:
     """What a branch puts and deletes, put together in etcd's order."""
-    deletes = [(op.request_delete_range.key, op.request_delete_range.range_end)
-               for op in operations if op.HasField("request_delete_range")]
+    deletes = [(op.request_delete_range.key, op.request_delete_range.range_end) for op in operations if op.HasField("request_delete_range")]
     puts: set[bytes] = set()
 
     def add(key: bytes, exclusive: set[bytes]) -> None:
@@ -66,8 +64,7 @@ def _reference_puts(operations) -> tuple[set[bytes], list[Span]]:
     for op in operations:
         if not op.HasField("request_txn"):
             continue
-        (success, deleted), (failure, deleted_else) = map(_reference_puts, (op.request_txn.success,
-                                                                            op.request_txn.failure))
+        (success, deleted), (failure, deleted_else) = map(_reference_puts, (op.request_txn.success, op.request_txn.failure))
         for key in success:
             add(key, set())
         for key in failure:

@@ -69,8 +69,7 @@ class Post:
             return [self._masked(member) for member in value]
         if not isinstance(value, dict):
             return value
-        return {name: self._mask(name, member) for name, member in value.items()
-                if self.heed_words or name not in WORDS or not isinstance(member, str)}
+        return {name: self._mask(name, member) for name, member in value.items() if self.heed_words or name not in WORDS or not isinstance(member, str)}
 
     def _mask(self, name: str, member: object) -> object:
         if name == "token" and member:

@@ -96,6 +96,7 @@ class Generator:
 
     def _txn(self, nested: bool) -> dict:
         """One that writes at most once in each branch, for etcd overlooks some that write a key twice."""
+
         def branch() -> list[dict]:
             draw = self._random
             previous = {"prev_kv": False} if self._old else {}
@@ -144,8 +145,7 @@ def main(options: argparse.Namespace) -> int:
     began = time.monotonic()
     counts: collections.Counter = collections.Counter()
     flags = ("--bcrypt-cost=4",)
-    with (Cluster(Binary.of(options.reference), flags=flags) as reference,
-          Cluster(Binary.of(SERVER), flags=flags) as subject):
+    with Cluster(Binary.of(options.reference), flags=flags) as reference, Cluster(Binary.of(SERVER), flags=flags) as subject:
         sides = [Side(reference), Side(subject)]
         generator = Generator(seed, any(side.old for side in sides))
         for number in range(options.requests):
@@ -153,9 +153,11 @@ def main(options: argparse.Namespace) -> int:
             answers = [side.answer(user, method, fields) for side in sides]
             counts[f"{method}: {answers[0].partition(', rev')[0]}"] += 1
             if answers[0] != answers[1]:
-                print(f"== request {number}: {user} {method} {fields}\n-- reference\n{answers[0]}\n-- subject\n{answers[1]}\n"
-                      f"-- again: python3 -m e2e differential_random_users --reference {options.reference} --server {SERVER} "
-                      f"--seed {seed} --requests {options.requests}")
+                print(
+                    f"== request {number}: {user} {method} {fields}\n-- reference\n{answers[0]}\n-- subject\n{answers[1]}\n"
+                    f"-- again: python3 -m e2e differential_random_users --reference {options.reference} --server {SERVER} "
+                    f"--seed {seed} --requests {options.requests}"
+                )
                 return 1
     for what, count in sorted(counts.items()):
         print(f"{count:8} {what}")

@@ -20,8 +20,23 @@ from e2e.compat.differential.side import ETCDCTL, Side
 from e2e.compat.differential.steps import Case, Meant, Run
 from e2e.support.settings import CTL, SERVER, TIMING
 
-TOPICS = ["certificates", "cluster", "commands", "compaction", "delete", "errors", "formats", "get", "lease", "permissions", "put",
-          "recipes", "txn", "users", "watch"]
+TOPICS = [
+    "certificates",
+    "cluster",
+    "commands",
+    "compaction",
+    "delete",
+    "errors",
+    "formats",
+    "get",
+    "lease",
+    "permissions",
+    "put",
+    "recipes",
+    "txn",
+    "users",
+    "watch",
+]
 NEWER_TOPICS = ["newer_commands"]
 
 # Commands whose answers are meant to differ, and why.
@@ -29,9 +44,18 @@ MEANT = {
     "put far-beyond": "etcdctl refuses to send more than 2 MiB; here the store says what is too large",
     "endpoint health --dial-timeout 500ms --command-timeout 1s": "asks a port that belongs to nobody here",
     "version": "they are two programs",
-    **{f"get {words}": "ends with 2, for etcdctl signs in as it connects, and with 1 here" for words in (
-        "k --user root:wrong", "k --user root:before", "k --user nobody:p", "k --user certified:p", "gone --user ada:p",
-        "app/a --user ada:p --cert {ada} --key {ada_key}", "app/a --user bob:wrong --cert {ada} --key {ada_key}")},
+    **{
+        f"get {words}": "ends with 2, for etcdctl signs in as it connects, and with 1 here"
+        for words in (
+            "k --user root:wrong",
+            "k --user root:before",
+            "k --user nobody:p",
+            "k --user certified:p",
+            "gone --user ada:p",
+            "app/a --user ada:p --cert {ada} --key {ada_key}",
+            "app/a --user bob:wrong --cert {ada} --key {ada_key}",
+        )
+    },
 }
 # With 3.4 these differ, too.
 MEANT_OLD = {
@@ -45,64 +69,76 @@ MEANT_OLD = {
 HOLDS = ["lock around a command", "lock held, and two who want it", "elect, observe, succeed"]
 
 # What is no answer: etcdctl's log, and the help that it prints for a flag that is wrong.
-ALWAYS = [(re.compile(pattern, re.MULTILINE), text) for pattern, text in (
-    (r'^\{"level":.*\n', ""),
-    (r"^Usage:\n(?:.*\n)*", ""),
-    (r'\A(Error: unknown command .*\n)(?:.*\n)*\Z', r"\1"),
-    (r'for "(etcdctl|conclavectl)( \w+)?"', r'for "the tool\2"'),
-    (r"^(memberID:\d+) +(alarm:\w+) *$", r"\1 \2"),  # Go's text format has one space or two, by the build
-    (r"\. took [\d.]+[mnµ]?s\b", ". took <time>"),
-    (r"(system memory used :) -?[\d.]+ MB", r"\1 <own> MB"),
-    (r"^\s*\d+ / \d+ .*\n?", ""),  # a bar that grows
-    (r"^[┌├└].*\n", ""),
-    ("│", "|"),
-)]
+ALWAYS = [
+    (re.compile(pattern, re.MULTILINE), text)
+    for pattern, text in (
+        (r'^\{"level":.*\n', ""),
+        (r"^Usage:\n(?:.*\n)*", ""),
+        (r"\A(Error: unknown command .*\n)(?:.*\n)*\Z", r"\1"),
+        (r'for "(etcdctl|conclavectl)( \w+)?"', r'for "the tool\2"'),
+        (r"^(memberID:\d+) +(alarm:\w+) *$", r"\1 \2"),  # Go's text format has one space or two, by the build
+        (r"\. took [\d.]+[mnµ]?s\b", ". took <time>"),
+        (r"(system memory used :) -?[\d.]+ MB", r"\1 <own> MB"),
+        (r"^\s*\d+ / \d+ .*\n?", ""),  # a bar that grows
+        (r"^[┌├└].*\n", ""),
+        ("│", "|"),
+    )
+]
 # Where etcdctl prints an error of Go's library, conclavectl has its own words (docs/reference/conclavectl.md). Compared are the kind
 # of error, the rejected text, the flag and the exit status.
 NOT_PARSED = r'strconv\.Parse\w+: parsing (".*"): (?:invalid syntax|value out of range)'
 NOT_A_NUMBER = r"(?:expected an? (?:integer|hexadecimal number|duration .*)|the number is out of range|unknown unit .*)"
-REWORDED = [(re.compile(pattern, re.MULTILINE), text) for pattern, text in (
-    (rf'^(Error: invalid argument ".*" for ".*" flag): (?:{NOT_PARSED}|time: .*|{NOT_A_NUMBER})$', r"\1: <bad value>"),
-    (rf"^Error: (?:bad [\w ]+ \()?{NOT_PARSED}(?:\)(?:, expecting ID in Hex)?)?$", r"Error: <bad argument> \1"),
-    (rf'^Error: bad (?:TTL|lease ID|revision) (".*"): {NOT_A_NUMBER}$', r"Error: <bad argument> \1"),
-    (r'^Error: no member has the name or ID (".*"); the members are .*$', r"Error: <bad argument> \1"),
-    (r"^Error: (?:context canceled|the request was canceled)$", "Error: <canceled>"),
-    (r'^Did you mean ".*"\?\n', ""),
-)]
+REWORDED = [
+    (re.compile(pattern, re.MULTILINE), text)
+    for pattern, text in (
+        (rf'^(Error: invalid argument ".*" for ".*" flag): (?:{NOT_PARSED}|time: .*|{NOT_A_NUMBER})$', r"\1: <bad value>"),
+        (rf"^Error: (?:bad [\w ]+ \()?{NOT_PARSED}(?:\)(?:, expecting ID in Hex)?)?$", r"Error: <bad argument> \1"),
+        (rf'^Error: bad (?:TTL|lease ID|revision) (".*"): {NOT_A_NUMBER}$', r"Error: <bad argument> \1"),
+        (r'^Error: no member has the name or ID (".*"); the members are .*$', r"Error: <bad argument> \1"),
+        (r"^Error: (?:context canceled|the request was canceled)$", "Error: <canceled>"),
+        (r'^Did you mean ".*"\?\n', ""),
+    )
+]
 # Sizes, terms and indexes are the servers' own. For 3.4, whose columns are others, Normaliser knows them.
-OWN_NUMBERS = [(re.compile(pattern, re.MULTILINE), text) for pattern, text in (
-    (r"[\d.]+ [kM]?B, [\d.]+ [kM]?B, \d+%,", "<own>,"),
-    (r"\| +[\d.]+ [kM]?B \| +[\d.]+ [kM]?B \| +\d+% \|", "| <own> |"),
-    (r"((?:true|false), (?:true|false)), [1-9]\d*, [1-9]\d*, [1-9]\d*,", r"\1, <own>,"),
-    (r"((?:true|false) \| +(?:true|false)) \| +[1-9]\d* \| +[1-9]\d* \| +[1-9]\d* \|", r"\1 | <own> |"),
-)]
+OWN_NUMBERS = [
+    (re.compile(pattern, re.MULTILINE), text)
+    for pattern, text in (
+        (r"[\d.]+ [kM]?B, [\d.]+ [kM]?B, \d+%,", "<own>,"),
+        (r"\| +[\d.]+ [kM]?B \| +[\d.]+ [kM]?B \| +\d+% \|", "| <own> |"),
+        (r"((?:true|false), (?:true|false)), [1-9]\d*, [1-9]\d*, [1-9]\d*,", r"\1, <own>,"),
+        (r"((?:true|false) \| +(?:true|false)) \| +[1-9]\d* \| +[1-9]\d* \| +[1-9]\d* \|", r"\1 | <own> |"),
+    )
+]
 # Lines and parts that only one of the versions prints.
-NEWER = [(re.compile(pattern, re.MULTILINE), text) for pattern, text in (
-    (r',"CancelReason":"[^"]*"', ""),
-    (r"^(Finished .*)\. took <time>$", r"\1"),
-    (r"^(Failed to defragment .*)\. took <time>\.", r"\1"),
-    (r'^("(?:Prev)?Lease" : )0+$', r"\g<1>0"),
-    (r" added as learner to ", " added to "),
-    (r"(snapshot save expects one argument) <filename>", r"\1"),
-    (r'"Events":null', '"Events":[]'),
-    (r'("RaftIndex" : \d+\n)"RaftTerm" : \d+\n', r"\1"),
-    (r'"response_(put|range|delete_range)"', lambda match: '"Response' + match[1].title().replace("_", "") + '"'),
-    (r'^"Revision" : 0\n', ""),
-    (r'^"(StorageVersion|DBSizeInUse|DBSizeQuota|DowngradeTargetVersion|DowngradeEnabled|HashRevision)" : .*\n', ""),
-    (r',"(storageVersion":"[^"]*"|dbSizeQuota":\d+|downgradeInfo":\{[^}]*\}|hash_revision":\d+)', ""),
-    (r"^.* is healthy: .*\n", ""),  # on the standard error once, on the output now
-    (r"^Warning: Keys between .*\n", ""),
-    (r"^Error: Error reading watch", "Error: error reading watch"),
-    # endpoint status: storage version, in use, percentage not in use, quota; downgrade target version and enabled
-    (r"^(\S+, [0-9a-f]+, [^,]*), [^,]*, ([^,]* [kMG]?B), [^,]*, \d+%, [^,]*, (.*), [^,]*, (?:true|false)$", r"\1, \2, \3"),
-    (r"^(\|[^|]*\|[^|]*\|[^|]*)\|[^|]*(\|[^|]*)\|[^|]*\|[^|]*(?:%|USE) \|[^|]*(\|.*)\|[^|]*\|[^|]*\|$", r"\1\2\3|"),
-    (r"^(\S+:\d+, \d+), \d+$", r"\1"),  # endpoint hashkv: its revision
-    (r"^(\|[^|]*\|[^|]*)\| (?: *\d+|HASH REVISION) \|$", r"\1|"),
-    (r"^\+[-+]+\+\n", ""),  # as wide as the columns
-    # A flag that is wrong: its complaint once, without all of the help.
-    (r"\A(NAME:\n(?:.*\n)*)\Z", ""),
-    (r"\A(Error: .*\n)\n(?:Error: .*\n)\Z", r"\1"),
-)]
+NEWER = [
+    (re.compile(pattern, re.MULTILINE), text)
+    for pattern, text in (
+        (r',"CancelReason":"[^"]*"', ""),
+        (r"^(Finished .*)\. took <time>$", r"\1"),
+        (r"^(Failed to defragment .*)\. took <time>\.", r"\1"),
+        (r'^("(?:Prev)?Lease" : )0+$', r"\g<1>0"),
+        (r" added as learner to ", " added to "),
+        (r"(snapshot save expects one argument) <filename>", r"\1"),
+        (r'"Events":null', '"Events":[]'),
+        (r'("RaftIndex" : \d+\n)"RaftTerm" : \d+\n', r"\1"),
+        (r'"response_(put|range|delete_range)"', lambda match: '"Response' + match[1].title().replace("_", "") + '"'),
+        (r'^"Revision" : 0\n', ""),
+        (r'^"(StorageVersion|DBSizeInUse|DBSizeQuota|DowngradeTargetVersion|DowngradeEnabled|HashRevision)" : .*\n', ""),
+        (r',"(storageVersion":"[^"]*"|dbSizeQuota":\d+|downgradeInfo":\{[^}]*\}|hash_revision":\d+)', ""),
+        (r"^.* is healthy: .*\n", ""),  # on the standard error once, on the output now
+        (r"^Warning: Keys between .*\n", ""),
+        (r"^Error: Error reading watch", "Error: error reading watch"),
+        # endpoint status: storage version, in use, percentage not in use, quota; downgrade target version and enabled
+        (r"^(\S+, [0-9a-f]+, [^,]*), [^,]*, ([^,]* [kMG]?B), [^,]*, \d+%, [^,]*, (.*), [^,]*, (?:true|false)$", r"\1, \2, \3"),
+        (r"^(\|[^|]*\|[^|]*\|[^|]*)\|[^|]*(\|[^|]*)\|[^|]*\|[^|]*(?:%|USE) \|[^|]*(\|.*)\|[^|]*\|[^|]*\|$", r"\1\2\3|"),
+        (r"^(\S+:\d+, \d+), \d+$", r"\1"),  # endpoint hashkv: its revision
+        (r"^(\|[^|]*\|[^|]*)\| (?: *\d+|HASH REVISION) \|$", r"\1|"),
+        (r"^\+[-+]+\+\n", ""),  # as wide as the columns
+        # A flag that is wrong: its complaint once, without all of the help.
+        (r"\A(NAME:\n(?:.*\n)*)\Z", ""),
+        (r"\A(Error: .*\n)\n(?:Error: .*\n)\Z", r"\1"),
+    )
+]
 
 
 class ToolSide(Side):
@@ -154,10 +190,11 @@ def compare(server: str, tools: list[str], newest: bool, topics: list[str], verb
     comparison = Comparison(verbose)
     for part in grouped(chosen):
         with clusters((binary, binary), part[0][1]) as (reference, subject, certificates):
-            comparison.run_all(part, ToolSide(reference, certificates, tools[0], rules),
-                               ToolSide(subject, certificates, tools[1], rules))
-    print(f"tools at {binary.kind}: {comparison.steps} steps of {len(chosen)} cases, {comparison.differences} differ, "
-          f"{time.monotonic() - began:.0f} s", flush=True)
+            comparison.run_all(part, ToolSide(reference, certificates, tools[0], rules), ToolSide(subject, certificates, tools[1], rules))
+    print(
+        f"tools at {binary.kind}: {comparison.steps} steps of {len(chosen)} cases, {comparison.differences} differ, {time.monotonic() - began:.0f} s",
+        flush=True,
+    )
     return comparison.differences == 0
 
 
@@ -173,6 +210,5 @@ def main(options: argparse.Namespace) -> int:
         print("SKIPPED: ctl_differential_newest: the newest etcdctl is not built; run scripts/install-deps --full")
         return SKIPPED
     topics = TOPICS + (NEWER_TOPICS if options.newest else [])
-    same = compare(SERVER, [etcdctl, CTL], options.newest, options.topic or topics, options.verbose,
-                   TIMING)
+    same = compare(SERVER, [etcdctl, CTL], options.newest, options.topic or topics, options.verbose, TIMING)
     return 0 if same else 1

@@ -251,6 +251,18 @@ def timelines(release: Release) -> list[dict]:
     return [timeline for timeline in json.loads(listed.stdout)["timelines"] if timeline["restorable"]] if listed.returncode == 0 else []
 
 
-CASES = (resize, backup_and_restore, restore_of_an_earlier_timeline, one_volume_survives, no_volume_survives, restore_from_a_surviving_volume,
-         stopping_never_changes_the_membership, replaced_volumes, empty_identity_file, node_drain, read_replicas, first_installation,
-         without_tls_and_with_the_longest_name)
+CASES = (
+    resize,
+    backup_and_restore,
+    restore_of_an_earlier_timeline,
+    one_volume_survives,
+    no_volume_survives,
+    restore_from_a_surviving_volume,
+    stopping_never_changes_the_membership,
+    replaced_volumes,
+    empty_identity_file,
+    node_drain,
+    read_replicas,
+    first_installation,
+    without_tls_and_with_the_longest_name,
+)

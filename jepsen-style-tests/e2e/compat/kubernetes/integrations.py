@@ -37,8 +37,12 @@ def example_fails_over(release: Release) -> None:
     """Kills the leader's container, and prints the time until the other pod leads. The TTL is too long to cause a failover."""
     release.install()
     run("conclavectl", "cert", "client", "scheduler", "--dir=certs", cwd=release.folder)
-    for command in ("user add scheduler --no-password", "role add scheduler", "role grant-permission scheduler readwrite scheduler/ --prefix",
-                    "user grant-role scheduler scheduler"):
+    for command in (
+        "user add scheduler --no-password",
+        "role add scheduler",
+        "role grant-permission scheduler readwrite scheduler/ --prefix",
+        "user grant-role scheduler scheduler",
+    ):
         release.ctl(*command.split())
     release.kubectl("create", "secret", "generic", "scheduler", f"--from-file={release.folder}/certs/clients/scheduler")
     release.kubectl("apply", "--filename=-", input=(CHART / "examples/scheduler.yaml").read_text().replace("run, ", "run, --ttl=1h, "))
@@ -67,9 +71,25 @@ def issue(release: Release, spec: dict) -> None:
     folder.mkdir(parents=True, exist_ok=True)
     names = [f"DNS:{name}" for name in spec.get("dnsNames", [])] + [f"IP:{address}" for address in spec.get("ipAddresses", [])]
     uses = ",".join(use.replace(" auth", "Auth") for use in spec["usages"] if use.endswith(" auth"))
-    run(*NEW_KEY, "-subj", f"/CN={spec['commonName']}", "-CA", f"{ca}.crt", "-CAkey", f"{ca}.key", "-keyout", "tls.key", "-out", "tls.crt",
-        "-addext", "basicConstraints=CA:FALSE", "-addext", f"extendedKeyUsage={uses}",
-        *(["-addext", f"subjectAltName={','.join(names)}"] if names else []), cwd=folder)
+    run(
+        *NEW_KEY,
+        "-subj",
+        f"/CN={spec['commonName']}",
+        "-CA",
+        f"{ca}.crt",
+        "-CAkey",
+        f"{ca}.key",
+        "-keyout",
+        "tls.key",
+        "-out",
+        "tls.crt",
+        "-addext",
+        "basicConstraints=CA:FALSE",
+        "-addext",
+        f"extendedKeyUsage={uses}",
+        *(["-addext", f"subjectAltName={','.join(names)}"] if names else []),
+        cwd=folder,
+    )
     run("cp", f"{ca}.crt", folder)
     release.kubectl("create", "secret", "generic", spec["secretName"], "--type=kubernetes.io/tls", f"--from-file={folder}")
 
@@ -104,8 +124,10 @@ def backup_agent_without_its_archive(release: Release) -> None:
     release.install("size=1")
     release.create("Secret", {"name": "s3"}, stringData={"AWS_ACCESS_KEY_ID": "a", "AWS_SECRET_ACCESS_KEY": "b", "AWS_ENDPOINT_URL": "http://127.0.0.1:9"})
     release.upgrade("--set=backup.to=s3://bucket/prod,backup.credentialsSecret=s3")
-    wait(lambda: any("statuscode: 503" in event["message"] and "backup" in event["involvedObject"]["name"] for event in release.items("events")),
-         "the agent fails its probe")
+    wait(
+        lambda: any("statuscode: 503" in event["message"] and "backup" in event["involvedObject"]["name"] for event in release.items("events")),
+        "the agent fails its probe",
+    )
     wait(lambda: "127.0.0.1" in release.log("conclave-backup"), "the agent has tried the archive")
     agent = wait(lambda: next((pod for pod in release.pods() if "backup" in pod.name and pod.address), None), "the agent has an address")
     assert not agent.ready and http_get(agent.address, 2382, "/livez")[0] == 200

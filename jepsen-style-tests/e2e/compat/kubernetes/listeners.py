@@ -34,8 +34,14 @@ def remove_ipv6() -> None:
     """Makes socket(AF_INET6) fail in this process, as in a kernel that was booted with ipv6.disable=1."""
     load, jump_if_equal, give = 0x20, 0x15, 0x06
     socket_call = {"x86_64": 41, "aarch64": 198}[platform.machine()]
-    steps = [(load, 0, 0, 0), (jump_if_equal, 0, 3, socket_call), (load, 0, 0, 16), (jump_if_equal, 0, 1, socket.AF_INET6),
-             (give, 0, 0, 0x50000 | errno.EAFNOSUPPORT), (give, 0, 0, 0x7FFF0000)]
+    steps = [
+        (load, 0, 0, 0),
+        (jump_if_equal, 0, 3, socket_call),
+        (load, 0, 0, 16),
+        (jump_if_equal, 0, 1, socket.AF_INET6),
+        (give, 0, 0, 0x50000 | errno.EAFNOSUPPORT),
+        (give, 0, 0, 0x7FFF0000),
+    ]
     code = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *step) for step in steps))
     set_seccomp, mode_filter = 22, 2
     assert ctypes.CDLL(None).prctl(set_seccomp, ctypes.c_ulong(mode_filter), struct.pack("HP", len(steps), ctypes.addressof(code))) == 0
@@ -56,8 +62,9 @@ def check_ports(pods: dict[str, dict], has_ipv6: bool) -> None:
     agent = [CTL, "backup", "run", "--to=archive", "--endpoints=127.0.0.1:2379", *listen_flags(pods["backup"])]
     with tempfile.TemporaryDirectory(prefix="conclave-test-listeners-") as folder, contextlib.ExitStack() as stack:
         for command, ports in ((member, MEMBER_PORTS), (agent, (AGENT_PORT,))):
-            process = stack.enter_context(subprocess.Popen(command, cwd=folder, env=CLEAN_ENVIRONMENT | {"no_proxy": "*"},
-                                                           preexec_fn=None if has_ipv6 else remove_ipv6))
+            process = stack.enter_context(
+                subprocess.Popen(command, cwd=folder, env=CLEAN_ENVIRONMENT | {"no_proxy": "*"}, preexec_fn=None if has_ipv6 else remove_ipv6)
+            )
             stack.callback(process.kill)
             wait_until(lambda p=process, last=ports[-1]: p.poll() is not None or accepts("127.0.0.1", last), HANG_LIMIT_S, "the last port")
             assert process.poll() is None, command

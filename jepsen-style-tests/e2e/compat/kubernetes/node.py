@@ -1,7 +1,7 @@
 """Runs the cases of the chart on a real one-node Kubernetes: kubeadm, kubelet, containerd, kube-proxy and CoreDNS. Needs root and cgroup v1.
 
-    python3 -m e2e helm_chart --case resize
-    python3 -m e2e helm_chart --images build/images --run bash    # a shell on the node, with kubectl, helm and conclavectl
+python3 -m e2e helm_chart --case resize
+python3 -m e2e helm_chart --images build/images --run bash    # a shell on the node, with kubectl, helm and conclavectl
 """
 
 import argparse
@@ -51,8 +51,16 @@ def run_on_node(command: list[str], images: pathlib.Path | None, etcd_tag: str) 
     with tempfile.TemporaryDirectory(prefix="conclave-node-") as work:
         images = (images or pathlib.Path(work, "images")).resolve()
         build_images(images)
-        variables = {"PATH": f"{TOOLS}:{BIN}:/usr/sbin:/usr/bin", "HOME": work, "WORK": work, "IMAGES": str(images), "ETCD_TAG": etcd_tag,
-                     "KUBECONFIG": "/etc/kubernetes/admin.conf", "PYTHONPATH": os.environ.get("PYTHONPATH", ""), INSIDE: "1"}
+        variables = {
+            "PATH": f"{TOOLS}:{BIN}:/usr/sbin:/usr/bin",
+            "HOME": work,
+            "WORK": work,
+            "IMAGES": str(images),
+            "ETCD_TAG": etcd_tag,
+            "KUBECONFIG": "/etc/kubernetes/admin.conf",
+            "PYTHONPATH": os.environ.get("PYTHONPATH", ""),
+            INSIDE: "1",
+        }
         here = pathlib.Path(__file__).parent
         return subprocess.run(["setpriv", "--pdeathsig=TERM", here / "isolate", here / "start-node", *command], env=variables, check=False).returncode
 

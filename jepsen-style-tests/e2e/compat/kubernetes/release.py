@@ -21,7 +21,8 @@ TIMEOUT = f"--timeout={LIMIT_S}s"
 PROXY_PORT = 8001  # of `kubectl proxy`, which is much cheaper to poll than kubectl
 # The values with which many releases fit on the node.
 ON_NODE = f"--set=image.repository={REGISTRY}/conclave," + ",".join(
-    f"{owner}resources.requests.{request}" for owner in ("", "readReplicas.", "backup.") for request in ("cpu=20m", "memory=64Mi"))
+    f"{owner}resources.requests.{request}" for owner in ("", "readReplicas.", "backup.") for request in ("cpu=20m", "memory=64Mi")
+)
 
 
 def http_get(address: str, port: int, path: str) -> tuple[int, str]:
@@ -46,8 +47,13 @@ class Pod:
     def of(item: dict) -> "Pod":
         metadata, status = item["metadata"], item["status"]
         container = status.get("containerStatuses", [{}])[0]
-        return Pod(metadata["name"], metadata["uid"], status.get("podIP", ""),
-                   container.get("ready", False) and "deletionTimestamp" not in metadata, container.get("restartCount", 0))
+        return Pod(
+            metadata["name"],
+            metadata["uid"],
+            status.get("podIP", ""),
+            container.get("ready", False) and "deletionTimestamp" not in metadata,
+            container.get("restartCount", 0),
+        )
 
 
 def wait(condition: Callable[[], object], what: str):

@@ -109,6 +109,7 @@ def rollback_with_git_ops(release: Release) -> None:
 
 def kubeadm_upgrade(release: Release) -> None:
     """Changes the static pod's imageTag as the manual does. The node has no kubelet service and no add-ons for kubeadm to upgrade."""
+
     def version() -> str:
         command = ["kubectl", "-n", "kube-system", "exec", "etcd-node", "--", "conclave", "--version"]
         return subprocess.run(command, text=True, capture_output=True, check=False).stdout
@@ -123,5 +124,11 @@ def kubeadm_upgrade(release: Release) -> None:
     release.kubectl("get", "configmap/kept")
 
 
-CASES = (kubeadm_upgrade, lock_survives_upgrade_lost_volume_and_resize, upgrade_with_a_member_down, tls_after_a_trial, rollback_without_a_quorum,
-         rollback_with_git_ops)
+CASES = (
+    kubeadm_upgrade,
+    lock_survives_upgrade_lost_volume_and_resize,
+    upgrade_with_a_member_down,
+    tls_after_a_trial,
+    rollback_without_a_quorum,
+    rollback_with_git_ops,
+)

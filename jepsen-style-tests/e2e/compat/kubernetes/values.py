@@ -91,12 +91,17 @@ def rendered_pods(settings: str) -> dict[str, dict]:
 
 
 def check_pod_settings() -> None:
-    for settings, expected in (("create=false", {}), ("create=true", {"backup": "conclave-backup"}),
-                               ("name=s3,bootstrap.from=s3://bucket/prod", {"backup": "s3", "member": "s3"})):
+    for settings, expected in (
+        ("create=false", {}),
+        ("create=true", {"backup": "conclave-backup"}),
+        ("name=s3,bootstrap.from=s3://bucket/prod", {"backup": "s3", "member": "s3"}),
+    ):
         for component, pod in rendered_pods(f"backup.serviceAccount.{settings}").items():
             assert pod["spec"].get("serviceAccountName", "default") == expected.get(component, "default"), (settings, component)
-    pods = rendered_pods("podLabels.mesh=a,podLabels.team=t,podAnnotations.mesh=a,resizePod.labels.mesh=b,resizePod.annotations.mesh=b,"
-                         "openshift=true,readReplicas.count=9,bootstrap.from=s3://b,bootstrap.revision=6300000000001")
+    pods = rendered_pods(
+        "podLabels.mesh=a,podLabels.team=t,podAnnotations.mesh=a,resizePod.labels.mesh=b,resizePod.annotations.mesh=b,"
+        "openshift=true,readReplicas.count=9,bootstrap.from=s3://b,bootstrap.revision=6300000000001"
+    )
     assert len(pods) == 4, pods
     for component, pod in pods.items():
         labels, annotations = pod["metadata"]["labels"], pod["metadata"]["annotations"]
@@ -109,10 +114,15 @@ def renders_values(release: Release) -> None:
     """The API server accepts the objects, and each value reaches the ones that it is meant for."""
     check_pod_settings()
     variable, mount = {"name": "AWS_CA_BUNDLE", "value": "/tmp/ca.crt"}, {"name": "tmp", "mountPath": "/tmp"}
-    settings = {"image": {"repository": DIGEST_IMAGE}, "bootstrap": {"from": "/tmp/seed.db"},
-                "service": {"type": "LoadBalancer", "annotations": {"hostname": "db.example"}},
-                "backup": {"serviceAccount": {"create": True, "annotations": {"role": "archive"}}},
-                "extraEnv": [variable], "extraVolumes": [{"name": "tmp", "emptyDir": {}}], "extraVolumeMounts": [mount]}
+    settings = {
+        "image": {"repository": DIGEST_IMAGE},
+        "bootstrap": {"from": "/tmp/seed.db"},
+        "service": {"type": "LoadBalancer", "annotations": {"hostname": "db.example"}},
+        "backup": {"serviceAccount": {"create": True, "annotations": {"role": "archive"}}},
+        "extraEnv": [variable],
+        "extraVolumes": [{"name": "tmp", "emptyDir": {}}],
+        "extraVolumeMounts": [mount],
+    }
     manifests = run("helm", "-n", release.namespace, "template", "conclave", CHART, ALL_COMPONENTS, "--values=-", input=json.dumps(settings))
     accepted = json.loads(run("kubectl", "apply", "--dry-run=server", "--output=json", "--filename=-", input=manifests))
     objects = {f"{item['kind']}/{item['metadata']['name']}": item for item in accepted["items"]}
@@ -146,8 +156,11 @@ def renders_platform_options(_: Release) -> None:
         assert spread["whenUnsatisfiable"] == "DoNotSchedule" and selected(spread["labelSelector"]) == {component}
 
     (policy,) = rendered("NetworkPolicy", "networkPolicy.enabled=true,zookeeper.enabled=true,networkPolicy.clients[0].ipBlock.cidr=10.0.0.0/8")
-    sources = {port["port"]: [selected(source["podSelector"]) if "podSelector" in source else source for source in rule["from"]]
-               for rule in policy["spec"]["ingress"] for port in rule["ports"]}
+    sources = {
+        port["port"]: [selected(source["podSelector"]) if "podSelector" in source else source for source in rule["from"]]
+        for rule in policy["spec"]["ingress"]
+        for port in rule["ports"]
+    }
     clients, scrapers = [{"resize", "backup"}, {"ipBlock": {"cidr": "10.0.0.0/8"}}], [{"namespaceSelector": {}}]
     assert sources == {2380: [{"member", "replica"}], 2379: clients, 2181: clients, 2381: scrapers, 2382: scrapers}, sources
 

@@ -42,8 +42,7 @@ def _keys(connection: rpc.Connection, revision: int) -> list[list[object]] | str
         answer = connection.call_until_served("KV.Range", revision=revision, **EVERYTHING)
     except grpc.RpcError as error:
         return f"Error: {error.details()}"
-    return [[_text(pair.key), _text(pair.value), pair.create_revision, pair.mod_revision, pair.version, pair.lease]
-            for pair in answer.kvs]
+    return [[_text(pair.key), _text(pair.value), pair.create_revision, pair.mod_revision, pair.version, pair.lease] for pair in answer.kvs]
 
 
 def answers(member: Member, revision: int, past: list[int]) -> dict[str, object]:
@@ -54,11 +53,11 @@ def answers(member: Member, revision: int, past: list[int]) -> dict[str, object]
         return {
             "latest": _keys(connection, 0),
             "past": {str(at): _keys(connection, at) for at in past},
-            "leases": {
-                str(lease): sorted(map(_text, connection.call_until_served("Lease.LeaseTimeToLive", ID=lease, keys=True).keys))
-                for lease in leases},
-            "members": sorted([each.name, list(each.peerURLs), list(each.clientURLs)]
-                              for each in connection.call_until_served("Cluster.MemberList", linearizable=True).members),
+            "leases": {str(lease): sorted(map(_text, connection.call_until_served("Lease.LeaseTimeToLive", ID=lease, keys=True).keys)) for lease in leases},
+            "members": sorted(
+                [each.name, list(each.peerURLs), list(each.clientURLs)]
+                for each in connection.call_until_served("Cluster.MemberList", linearizable=True).members
+            ),
             "revision": latest.header.revision,
             "hashkv": connection.call_until_served("Maintenance.HashKV", revision=revision).hash,
             **users.answers(connection),

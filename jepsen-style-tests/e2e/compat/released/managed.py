@@ -30,8 +30,10 @@ HOSTS = ("127.0.8.1", "127.0.8.2", "127.0.8.3")
 PEER_PORT = 2380
 CLIENT_PORT, ZOOKEEPER_PORT = RELEASED_PORTS[:2]
 EXPECTED = pathlib.Path("expected.json")
-CLUSTER = {host: [f"--join={','.join(HOSTS)}", "--cluster-size=3", "--join-insecure", f"--advertise-host={host}", f"--name=m{number}",
-                  f"--data-dir=m{number}"] for number, host in enumerate(HOSTS, 1)}
+CLUSTER = {
+    host: [f"--join={','.join(HOSTS)}", "--cluster-size=3", "--join-insecure", f"--advertise-host={host}", f"--name=m{number}", f"--data-dir=m{number}"]
+    for number, host in enumerate(HOSTS, 1)
+}
 RESTORED = {HOSTS[0]: ["--data-dir=restored", f"--advertise-client-urls=http://{HOSTS[0]}:{CLIENT_PORT}"]}
 
 
@@ -67,8 +69,13 @@ def serving(flags_by_host: dict[str, list[str]]) -> Iterator[None]:
 
 @contextlib.contextmanager
 def session(host: str) -> Iterator[KazooClient]:
-    client = KazooClient(f"{host}:{ZOOKEEPER_PORT}", timeout=HANG_LIMIT_S, auth_data=[("digest", "app:secret")],
-                         connection_retry={"max_tries": -1, "max_delay": 0.5}, command_retry={"max_tries": -1, "deadline": HANG_LIMIT_S})
+    client = KazooClient(
+        f"{host}:{ZOOKEEPER_PORT}",
+        timeout=HANG_LIMIT_S,
+        auth_data=[("digest", "app:secret")],
+        connection_retry={"max_tries": -1, "max_delay": 0.5},
+        command_retry={"max_tries": -1, "deadline": HANG_LIMIT_S},
+    )
     client.start(HANG_LIMIT_S)
     try:
         yield client
@@ -91,8 +98,11 @@ def answers(host: str) -> dict[str, object]:
     with session(host) as tree:
         nodes = tree.retry(read_nodes, tree)  # an election can close the connection
     pairs = json.loads(ctl(host, "get", "large/", "--prefix", "-w", "json"))["kvs"]
-    return {"nodes": nodes, "keys": hashlib.sha256(json.dumps(pairs, sort_keys=True).encode()).hexdigest(),
-            "setting": ctl(host, "config", "get", "shop.toml", "/pool/size")}
+    return {
+        "nodes": nodes,
+        "keys": hashlib.sha256(json.dumps(pairs, sort_keys=True).encode()).hexdigest(),
+        "setting": ctl(host, "config", "get", "shop.toml", "/pool/size"),
+    }
 
 
 def check(release: str, folder: pathlib.Path) -> bool:
@@ -125,6 +135,7 @@ def fill(host: str) -> None:
 
 def record(release: str, folder: pathlib.Path) -> None:
     """Writes the archive of a release. Works in the current directory."""
+
     def archived(pattern: str) -> None:
         wait_until(lambda: any(pathlib.Path("archive").glob(pattern)), HANG_LIMIT_S, f"the backup to write {pattern}")
 

@@ -62,12 +62,14 @@ class MixedTest(CrashTest):
 
     def send_snapshot(self, leader: Member, member: Member) -> None:
         """Stops the member until the leader has truncated its log, and checks that it catches up by a snapshot."""
+
         def installed() -> bool:
             self.lead(leader)
             # The session of an earlier snapshot would retain the log for the member.
             wait_until(lambda: leader.metric(SNAPSHOTS_SENDING) == 0, HANG_LIMIT_S, f"{leader.name} to end its snapshot sessions")
             self.exchange(member, member.binary, 10 * WRITES_BETWEEN)
             return member.metric(SNAPSHOTS_INSTALLED) > 0 and self._cluster.leader() is leader
+
         wait_until(installed, HANG_LIMIT_S, f"{member.name} to install a snapshot from {leader.name}")
         print(f"{member.binary.path} installed a snapshot from {leader.binary.path}", flush=True)
 
@@ -96,6 +98,7 @@ class MixedTest(CrashTest):
 
 def change_members(cluster: Cluster, method: str, **fields: object) -> None:
     """Adds or removes a member. Retries while the cluster has not been healthy for long enough."""
+
     def changed() -> bool:
         with rpc.Connection(cluster.leader().client_address) as connection:
             try:
@@ -105,6 +108,7 @@ def change_members(cluster: Cluster, method: str, **fields: object) -> None:
                     raise
                 return False
         return True
+
     wait_until(changed, HANG_LIMIT_S, method)
 
 
@@ -166,10 +170,14 @@ def upgrade_alone(previous: Binary, server: Binary, keep: bool) -> None:
         before = total_bytes(store_files(member, "*"))
         values.put(member, ALONE_KEYS)
         values.compact(member)
-        wait_until(lambda: total_bytes(store_files(member, "*")) <= 1.5 * values.large_bytes, HANG_LIMIT_S,
-                   "the store to free the values of the previous version")
-        print(f"alone: {values.large_bytes >> 20} MiB of values took {before >> 20} MiB after the upgrade, and "
-              f"{total_bytes(store_files(member, '*')) >> 20} MiB after overwrites and a compaction", flush=True)
+        wait_until(
+            lambda: total_bytes(store_files(member, "*")) <= 1.5 * values.large_bytes, HANG_LIMIT_S, "the store to free the values of the previous version"
+        )
+        print(
+            f"alone: {values.large_bytes >> 20} MiB of values took {before >> 20} MiB after the upgrade, and "
+            f"{total_bytes(store_files(member, '*')) >> 20} MiB after overwrites and a compaction",
+            flush=True,
+        )
         cluster.kill()
         cluster.start()
         values.expect_at(member)
@@ -192,8 +200,7 @@ def main(options: argparse.Namespace) -> int:
                 well = test.verify()
             finally:
                 test.close()
-        print(f"{load['acknowledged']} writes acknowledged, {load['failed']} failed; "
-              f"{'all read back' if well else 'NOT ALL READ BACK'}")
+        print(f"{load['acknowledged']} writes acknowledged, {load['failed']} failed; {'all read back' if well else 'NOT ALL READ BACK'}")
         if not well:
             return 1
     upgrade_alone(previous, server, options.keep)

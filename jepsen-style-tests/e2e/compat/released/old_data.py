@@ -44,8 +44,9 @@ def check(binary: Binary, release: str, cluster: str, folder: pathlib.Path) -> l
             with rpc.Connection(members[-1].client_address) as connection:
                 # Only if the key is absent, so that it is safe to repeat after an election.
                 key = b"written/later"
-                connection.call_until_served("KV.Txn", compare=[{"key": key, "target": "VERSION", "version": 0}],
-                                             success=[{"request_put": {"key": key, "value": b"1"}}])
+                connection.call_until_served(
+                    "KV.Txn", compare=[{"key": key, "target": "VERSION", "version": 0}], success=[{"request_put": {"key": key, "value": b"1"}}]
+                )
                 written = connection.call_until_served("KV.Range", key=key).kvs[0].mod_revision
             if written != expected["revision"] + 1:
                 faults.append(f"a write got revision {written} after {expected['revision']}")

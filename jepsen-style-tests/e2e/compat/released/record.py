@@ -30,9 +30,9 @@ def fill(connection: rpc.Connection) -> tuple[int, list[int]]:
     """Changes of every kind; the last revision, and revisions of the past to ask about, one of them compacted."""
     for round_ in range(3):
         for first in range(0, KEYS, KEYS_PER_TXN):
-            connection.call("KV.Txn", success=[
-                put(f"app/key{i:04}", f"value {i} of round {round_} {'x' * (i % 97)}".encode())
-                for i in range(first, first + KEYS_PER_TXN)])
+            connection.call(
+                "KV.Txn", success=[put(f"app/key{i:04}", f"value {i} of round {round_} {'x' * (i % 97)}".encode()) for i in range(first, first + KEYS_PER_TXN)]
+            )
     compacted = connection.call("KV.DeleteRange", key=b"app/key0200", range_end=b"app/key0220").header.revision
     for names in (("one", "two"), ("three",)):
         lease = connection.call("Lease.LeaseGrant", TTL=LEASE_TTL_S).ID

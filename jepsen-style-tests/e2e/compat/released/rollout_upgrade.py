@@ -1,6 +1,6 @@
 """Rollouts continue through a rolling upgrade of the production cluster, from a release whose leader does not run them.
 
-    python3 -m e2e rollout_upgrade
+python3 -m e2e rollout_upgrade
 """
 
 import json
@@ -45,8 +45,18 @@ class RolloutUpgradeTest(unittest.TestCase):
         """Publishes a first version, and starts two instances."""
         self.root.run("config", "publish", f"{name}={self.root.file(name + '.json', [1])}")
         for instance in INSTANCES:
-            self.start("render", name, "--to", f"{self.folder}/{name}.{instance}", "--instance", instance, "--exec-timeout=0",
-                       "--check", CHECK.format(folder=self.folder, name=name), user="root")
+            self.start(
+                "render",
+                name,
+                "--to",
+                f"{self.folder}/{name}.{instance}",
+                "--instance",
+                instance,
+                "--exec-timeout=0",
+                "--check",
+                CHECK.format(folder=self.folder, name=name),
+                user="root",
+            )
         wait_until(lambda: self.states(name) == ["applied"] * 2, HANG_LIMIT_S, f"the instances of {name}")
 
     def status(self, name):
@@ -58,8 +68,7 @@ class RolloutUpgradeTest(unittest.TestCase):
     def begin(self, name, value, **options):
         """Returns the publisher of a rollout, once an instance is trying the version."""
         self.root.file(name + ".hold", "")
-        publisher = self.start("publish", f"{name}={self.root.file(name + '.json', [value])}", "--stages", "50", "--bake", "1s",
-                               "--wait", "1h", **options)
+        publisher = self.start("publish", f"{name}={self.root.file(name + '.json', [value])}", "--stages", "50", "--bake", "1s", "--wait", "1h", **options)
         wait_until(lambda: "trying" in self.states(name), HANG_LIMIT_S, f"the first stage of {name}")
         return publisher
 
@@ -77,12 +86,14 @@ class RolloutUpgradeTest(unittest.TestCase):
 
     def move_leader(self, member):
         """Uses conclavectl, because the cluster's own function has no credentials."""
+
         def leads():
             if self.cluster.leader() is member:
                 return True
             [line] = [line for line in self.root.run("member", "list").splitlines() if f", {member.name}, " in line]
             self.root.run("move-leader", line.partition(",")[0])
             return False
+
         wait_until(leads, HANG_LIMIT_S, f"{member.name} to lead")
 
     def test_rollouts_continue_through_the_upgrade(self):
@@ -104,8 +115,11 @@ class RolloutUpgradeTest(unittest.TestCase):
             publisher.kill()
         for leader, controller in ((first, "cluster"), (last, ""), (first, "cluster")):
             self.move_leader(leader)
-            wait_until(lambda wanted=controller: self.status("app/mixed")["stage"]["controller"] == wanted, HANG_LIMIT_S,
-                       f"the controller {controller!r} under {leader.name}")
+            wait_until(
+                lambda wanted=controller: self.status("app/mixed")["stage"]["controller"] == wanted,
+                HANG_LIMIT_S,
+                f"the controller {controller!r} under {leader.name}",
+            )
         # The members of the earlier release apply the new leader's steps.
         self.finish("app/bad", 1)
         self.assertIn("1 of 1 instances that received it are unhealthy", self.root.run("config", "history", "app/bad"))

@@ -26,19 +26,24 @@ def answers(connection: rpc.Connection) -> dict[str, object]:
     """Returns each user's roles and each role's permissions, as `etcdctl -w json` prints them."""
     call = connection.call_until_served
     return {
-        "users": {user: list(call("Auth.UserGet", request=rpc.pb.AuthUserGetRequest(name=user)).roles)
-                  for user in call("Auth.UserList").users},
-        "roles": {role: [MessageToDict(permission, preserving_proto_field_name=True, use_integers_for_enums=True)
-                         for permission in call("Auth.RoleGet", role=role).perm] for role in call("Auth.RoleList").roles},
+        "users": {user: list(call("Auth.UserGet", request=rpc.pb.AuthUserGetRequest(name=user)).roles) for user in call("Auth.UserList").users},
+        "roles": {
+            role: [
+                MessageToDict(permission, preserving_proto_field_name=True, use_integers_for_enums=True) for permission in call("Auth.RoleGet", role=role).perm
+            ]
+            for role in call("Auth.RoleList").roles
+        },
     }
 
 
 def check_passwords(member: Member, passwords: dict[str, str]) -> list[str]:
     """Enables authentication, and returns the ways in which the stored passwords and permissions fail."""
+
     def etcdctl(*words: str) -> "subprocess.CompletedProcess[str]":
         limits = (f"--dial-timeout={HANG_LIMIT_S}s", f"--command-timeout={HANG_LIMIT_S}s")
-        return subprocess.run(["etcdctl", f"--endpoints={member.client_address}", *limits, *words], env={"PATH": os.environ["PATH"]},
-                              capture_output=True, text=True, check=False)
+        return subprocess.run(
+            ["etcdctl", f"--endpoints={member.client_address}", *limits, *words], env={"PATH": os.environ["PATH"]}, capture_output=True, text=True, check=False
+        )
 
     with rpc.Connection(member.client_address) as connection:
         connection.call_until_served("Auth.AuthEnable")

@@ -1,6 +1,6 @@
 """A silent ZooKeeper client is notified without a ping, and its lease covers the notification, under leaders of both releases.
 
-    python3 -m e2e zookeeper_silent_client [--previous RELEASE_OR_PROGRAM]
+python3 -m e2e zookeeper_silent_client [--previous RELEASE_OR_PROGRAM]
 """
 
 import argparse

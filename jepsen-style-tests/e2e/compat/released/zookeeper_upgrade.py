@@ -1,6 +1,6 @@
 """A cluster enables the ZooKeeper tree only when its last member of an earlier release has been upgraded, and says why until then.
 
-    python3 -m e2e zookeeper_upgrade [--previous RELEASE_OR_PROGRAM]
+python3 -m e2e zookeeper_upgrade [--previous RELEASE_OR_PROGRAM]
 """
 
 import argparse
@@ -22,8 +22,10 @@ def restart(member: Member, binary: Binary) -> None:
 
 def expect_rejection(cluster: ListeningCluster, member: Member, *reason: str) -> None:
     """Checks that `srvr` and the log give the reason, that handshakes fail, and that etcd's API works and shows no tree."""
+
     def explains(text: str) -> bool:
         return any(all(part in line for part in reason) for line in text.splitlines())
+
     wait_until(lambda: explains(cluster.word(member, "srvr")), HANG_LIMIT_S, f"srvr of {member.name} to say {reason}")
     wait_until(lambda: explains(pathlib.Path(member.log_path).read_text()), HANG_LIMIT_S, f"the log of {member.name} to say {reason}")
     answer = cluster.word(member, "srvr")

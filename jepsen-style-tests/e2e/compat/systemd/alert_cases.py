@@ -12,9 +12,18 @@ def target(instance: str, cluster: str = "a", job: str = "pods", **values: str) 
 
 
 def leader(cluster: str, size: int = 3, voters: int = 3, connected: int = 3, blocked: int = 0) -> Series:
-    return target(f"leader-{cluster}", cluster, up=UP, conclave_version=UP, etcd_server_has_leader=UP, etcd_server_is_leader=UP,
-                  conclave_cluster_target_size=f"{size}x20", conclave_cluster_voters=f"{voters}x20",
-                  conclave_cluster_voters_connected=f"{connected}x20", conclave_cluster_blocked_nodes=f"{blocked}x20")
+    return target(
+        f"leader-{cluster}",
+        cluster,
+        up=UP,
+        conclave_version=UP,
+        etcd_server_has_leader=UP,
+        etcd_server_is_leader=UP,
+        conclave_cluster_target_size=f"{size}x20",
+        conclave_cluster_voters=f"{voters}x20",
+        conclave_cluster_voters_connected=f"{connected}x20",
+        conclave_cluster_blocked_nodes=f"{blocked}x20",
+    )
 
 
 def listener(instance: str, serving: str, cluster: str = "a", has_leader: str = UP) -> Series:
@@ -35,18 +44,20 @@ CASES: dict[str, tuple[Series, str]] = {
     "a voter was removed and not replaced": (leader("a", voters=2, connected=2), "VotersMissing"),
     "a node is blocked": (leader("a", blocked=1), "NodeBlocked"),
     "no majority has space": (leader("a") | target("leader-a", conclave_alarm_nospace=UP, conclave_disk_short=UP), "NoSpace DiskShort"),
-    "a stalled member has an old alarm": (
-        leader("a") | target("m1", conclave_alarm_nospace=UP, conclave_disk_short=UP, conclave_disk_stalled=UP), "DiskFull"),
+    "a stalled member has an old alarm": (leader("a") | target("m1", conclave_alarm_nospace=UP, conclave_disk_short=UP, conclave_disk_stalled=UP), "DiskFull"),
     "data is corrupt": (leader("a") | target("leader-a", conclave_alarm_corrupt=UP, conclave_store_corruptions=UP), "Corrupt StoreCorrupt"),
     "the cluster does not form": (leader("a") | target("leader-a", conclave_cluster_forming=UP), "NotFormed"),
     "a lease is too large": (leader("a") | target("m1", conclave_large_leases=UP), "LeaseTooLarge"),
     "a client certificate expires": (leader("a") | target("m1", conclave_tls_client_expiry_timestamp_seconds="86400x20"), "ClientCertificateExpiring"),
     "the leader commits nothing": (
-        leader("a") | target("leader-a", etcd_server_proposals_pending=DOWN, etcd_server_proposals_failed_total="0+9x20",
-                             etcd_server_proposals_applied_total=UP), "WritesStuck"),
+        leader("a")
+        | target("leader-a", etcd_server_proposals_pending=DOWN, etcd_server_proposals_failed_total="0+9x20", etcd_server_proposals_applied_total=UP),
+        "WritesStuck",
+    ),
     "puts are rejected": (
         leader("a") | {'grpc_server_handled_total{job="pods",cluster="a",instance="leader-a",grpc_method="Put",grpc_code="Unknown"}': "0+9x20"},
-        "WritesFail"),
+        "WritesFail",
+    ),
     "a rollout runs": (config_count("rollouts", "running"), ""),
     "a rollout has stopped": (config_count("rollouts", "stopped"), "RolloutStuck"),
     "a rollout is stalled": (config_count("rollouts", "stalled"), "RolloutStuck"),
@@ -67,7 +78,8 @@ CASES: dict[str, tuple[Series, str]] = {
     "ZooKeeper listeners have no leader": (listener("m1", DOWN, has_leader=DOWN), "NoQuorum"),
     "ZooKeeper clients cannot authenticate": (
         leader("a") | {'conclave_zookeeper_connections_closed_total{job="pods",cluster="a",instance="m1",reason="auth"}': "0+9x20"},
-        "ZooKeeperClientsRejected"),
+        "ZooKeeperClientsRejected",
+    ),
     "an agent stops": (target("agent", up=FAILS, conclave_backup_restorable_timestamp_seconds=VANISHES), "BackupAgentDown"),
     "an agent's pod is deleted": (target("agent", up=VANISHES, conclave_backup_restorable_timestamp_seconds=VANISHES), "BackupAgentDown"),
     "an agent never started": (target("agent", job="conclave-backup", up=DOWN), "BackupAgentDown"),
@@ -76,11 +88,19 @@ CASES: dict[str, tuple[Series, str]] = {
 
 def promtool_cases(rules_folder: str) -> str:
     """Returns the content of promtool's test file."""
-    tests = [{
-        "name": name, "interval": "1m",
-        "input_series": [{"series": key, "values": values} for key, values in (HEALTHY | series).items()],
-        "promql_expr_test": [{
-            "expr": 'count by (alertname, cluster) (ALERTS{alertstate="firing"})', "eval_time": "20m",
-            "exp_samples": [{"labels": f'{{alertname="Conclave{alert}",cluster="a"}}', "value": 1} for alert in alerts.split()]}],
-    } for name, (series, alerts) in CASES.items()]
+    tests = [
+        {
+            "name": name,
+            "interval": "1m",
+            "input_series": [{"series": key, "values": values} for key, values in (HEALTHY | series).items()],
+            "promql_expr_test": [
+                {
+                    "expr": 'count by (alertname, cluster) (ALERTS{alertstate="firing"})',
+                    "eval_time": "20m",
+                    "exp_samples": [{"labels": f'{{alertname="Conclave{alert}",cluster="a"}}', "value": 1} for alert in alerts.split()],
+                }
+            ],
+        }
+        for name, (series, alerts) in CASES.items()
+    ]
     return json.dumps({"rule_files": [f"{rules_folder}/*.rules.yml"], "tests": tests})

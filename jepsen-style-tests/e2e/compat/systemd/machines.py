@@ -17,8 +17,7 @@ PATH = "/usr/sbin:/usr/bin:/sbin:/bin"
 
 def run(*command: object) -> str:
     """Returns the output of a command on the host, which must succeed."""
-    done = subprocess.run([str(word) for word in command], stdin=subprocess.DEVNULL, capture_output=True, text=True,
-                          timeout=COMMAND_LIMIT_S, check=False)
+    done = subprocess.run([str(word) for word in command], stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=COMMAND_LIMIT_S, check=False)
     assert done.returncode == 0, f"{command}: status {done.returncode}\n{done.stdout}{done.stderr}"
     return done.stdout
 
@@ -87,14 +86,32 @@ class Machine:
             cgroup.mkdir()
         enter = "".join(f"echo $$ >'{cgroup}/cgroup.procs'; " for cgroup in self._cgroups)
         container = self._container = subprocess.Popen(
-            ["sh", "-ec", enter + 'exec "$@"', "sh", "systemd-nspawn", "--quiet", "--boot", f"--directory={self.root}", f"--machine={self.name}",
-             "--register=no", "--keep-unit", "--link-journal=no", "--resolv-conf=off", "--console=read-only",
-             f"--network-namespace-path=/run/netns/{self.name}"],
-            env={"PATH": PATH, "SYSTEMD_NSPAWN_UNIFIED_HIERARCHY": "1"}, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL)
+            [
+                "sh",
+                "-ec",
+                enter + 'exec "$@"',
+                "sh",
+                "systemd-nspawn",
+                "--quiet",
+                "--boot",
+                f"--directory={self.root}",
+                f"--machine={self.name}",
+                "--register=no",
+                "--keep-unit",
+                "--link-journal=no",
+                "--resolv-conf=off",
+                "--console=read-only",
+                f"--network-namespace-path=/run/netns/{self.name}",
+            ],
+            env={"PATH": PATH, "SYSTEMD_NSPAWN_UNIFIED_HIERARCHY": "1"},
+            stdin=subprocess.DEVNULL,
+            stdout=subprocess.DEVNULL,
+        )
 
         def find_init() -> str:
             assert container.poll() is None, f"{self.name} cannot boot"
             return subprocess.run(["pgrep", "-P", str(container.pid), "-x", "systemd"], capture_output=True, text=True, check=False).stdout
+
         self._init = int(wait_until(find_init, HANG_LIMIT_S, f"systemd on {self.name}"))
         self.wait_for("systemctl is-active multi-user.target")
 
@@ -120,4 +137,4 @@ class Machine:
 
     def wait_for(self, command: str) -> None:
         """Repeats a command until it succeeds."""
-        self.run(f"until said=$({{ {command}\n}} 2>&1); do ((SECONDS < {HANG_LIMIT_S:.0f})) || {{ echo \"$said\"; exit 1; }}; sleep 0.5; done")
+        self.run(f'until said=$({{ {command}\n}} 2>&1); do ((SECONDS < {HANG_LIMIT_S:.0f})) || {{ echo "$said"; exit 1; }}; sleep 0.5; done')

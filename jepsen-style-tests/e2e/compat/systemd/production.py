@@ -68,9 +68,11 @@ class Site:
 
     def wait_for_alerts(self, *expected: str) -> None:
         """Blocks until these alerts fire, and no other outage alert of the members."""
+
         def firing() -> set[str]:
             found = self.query(f'ALERTS{{alertstate="firing",job="conclave-etcd",alertname=~"{OUTAGE_ALERTS}"}}')
             return {labels["alertname"].removeprefix("Conclave") for labels in found}
+
         with contextlib.suppress(TimeoutError):
             wait_until(lambda: firing() == set(expected), LONGEST_ALERT_DELAY_S, "the alerts", every_s=2)
         assert firing() == set(expected), (expected, self.query("ALERTS"))
@@ -198,8 +200,18 @@ def run_steps(folder: pathlib.Path) -> None:
     site = Site(folder)
     machines = [*site.members, site.spare, site.admin]
     try:
-        for step in (deploy, monitor, add_and_purge_a_spare, revoke_a_client, lose_one_member, lose_all_members, start_one_member,
-                     start_the_other_members, restore_from_the_last_member, omit_the_data_from_a_configuration_file):
+        for step in (
+            deploy,
+            monitor,
+            add_and_purge_a_spare,
+            revoke_a_client,
+            lose_one_member,
+            lose_all_members,
+            start_one_member,
+            start_the_other_members,
+            restore_from_the_last_member,
+            omit_the_data_from_a_configuration_file,
+        ):
             began = time.monotonic()
             step(site)
             print(f"{step.__name__}: ok in {time.monotonic() - began:.0f} s", flush=True)
@@ -228,12 +240,22 @@ def main(options: argparse.Namespace) -> int:
             for name in ("server", "tools"):
                 shutil.copy(next(pathlib.Path(options.packages).glob(f"conclave-{name}_*.deb")), packages)
         else:
-            run("cpack", "--config", f"{BUILD}/CPackConfig.cmake", "-B", packages, "-D", "CPACK_COMPONENTS_ALL=server;tools",
-                "-D", "CPACK_DEBIAN_COMPRESSION_TYPE=none")
+            run(
+                "cpack",
+                "--config",
+                f"{BUILD}/CPackConfig.cmake",
+                "-B",
+                packages,
+                "-D",
+                "CPACK_COMPONENTS_ALL=server;tools",
+                "-D",
+                "CPACK_DEBIAN_COMPRESSION_TYPE=none",
+            )
         needed = {each.split()[0] for package in packages.glob("*.deb") for each in run("dpkg-deb", "-f", package, "Depends").split(",")}
         ensure_base(needed | {"systemd-sysv", "dbus", "curl", "prometheus"})
-        return subprocess.run([*ISOLATED, sys.executable, "-m", __name__, folder], check=False,
-                              env=os.environ | {"PYTHONPATH": os.pathsep.join(sys.path)}).returncode
+        return subprocess.run(
+            [*ISOLATED, sys.executable, "-m", __name__, folder], check=False, env=os.environ | {"PYTHONPATH": os.pathsep.join(sys.path)}
+        ).returncode
 
 
 if __name__ == "__main__":

@@ -109,6 +109,7 @@ def install(system: System) -> None:
 
 def commands_inherit_nothing(system: System) -> None:
     """A leader's command must get only its fencing token, and must load the system's libraries."""
+
     def names(environment: str) -> set[str]:
         return {line.partition("=")[0] for line in environment.splitlines()}
 
@@ -121,12 +122,22 @@ def commands_inherit_nothing(system: System) -> None:
 def machines(folder: pathlib.Path) -> Iterator[None]:
     """Creates a network namespace for each member, and serves their names by DNS."""
     for name, address in ADDRESSES.items():
-        run("ip", "-batch", "-", input=f"netns add {name}\nlink add {name} type veth peer name eth0 netns {name}\n"
-                                       f"link set {name} master {BRIDGE} up\n")
+        run("ip", "-batch", "-", input=f"netns add {name}\nlink add {name} type veth peer name eth0 netns {name}\nlink set {name} master {BRIDGE} up\n")
         run("ip", "-n", name, "-batch", "-", input=f"address add {address}/16 dev eth0\nlink set eth0 up\nlink set lo up\n")
     records = [f"--host-record={host},{address}" for host, address in zip(HOSTS, ADDRESSES.values(), strict=True)]
-    with subprocess.Popen(["/usr/sbin/dnsmasq", "--keep-in-foreground", "--conf-file=/dev/null", "--no-resolv", "--no-hosts", "--local=/#/",
-                           "--user=root", f"--pid-file={folder}/dnsmasq.pid", *records]) as dns:
+    with subprocess.Popen(
+        [
+            "/usr/sbin/dnsmasq",
+            "--keep-in-foreground",
+            "--conf-file=/dev/null",
+            "--no-resolv",
+            "--no-hosts",
+            "--local=/#/",
+            "--user=root",
+            f"--pid-file={folder}/dnsmasq.pid",
+            *records,
+        ]
+    ) as dns:
         try:
             yield
         finally:
@@ -137,9 +148,16 @@ def machines(folder: pathlib.Path) -> Iterator[None]:
 def cluster(system: System, data: str, first_flags: str = "") -> Iterator[None]:
     """Runs three members during the block, and checks that they load no library of the system but glibc's."""
     with contextlib.ExitStack() as stack:
-        members = [stack.enter_context(system.running(
-            f"conclave --join={','.join(HOSTS)} --cluster-size=3 --certs-dir=certs/member --data-dir={data}-{name} --log-level=warn "
-            + (first_flags if name == "m1" else ""), ["nsenter", f"--net=/run/netns/{name}"])) for name in ADDRESSES]
+        members = [
+            stack.enter_context(
+                system.running(
+                    f"conclave --join={','.join(HOSTS)} --cluster-size=3 --certs-dir=certs/member --data-dir={data}-{name} --log-level=warn "
+                    + (first_flags if name == "m1" else ""),
+                    ["nsenter", f"--net=/run/netns/{name}"],
+                )
+            )
+            for name in ADDRESSES
+        ]
         wait_until(lambda: system.succeeds("conclavectl status"), HANG_LIMIT_S, "a healthy cluster", every_s=0.5)
         assert set(re.findall(r"https://(\S+):2380", system.run("conclavectl member list"))) == set(HOSTS)
         check_libraries(pathlib.Path(f"/proc/{members[0].pid}/maps").read_text())

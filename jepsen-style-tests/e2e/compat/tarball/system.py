@@ -12,8 +12,10 @@ from e2e.support.sandbox import run
 HOME = "/home/a newcomer"
 NOBODY = "65534:65534"
 # The test installs these packages later, when it has no network.
-DOWNLOAD_EXTRAS = ('APT_CONFIG="$MMDEBSTRAP_APT_CONFIG" apt-get install --yes --download-only ca-certificates tzdata'
-                   ' && mkdir "$1/extras" && mv "$1"/var/cache/apt/archives/*.deb "$1/extras"')
+DOWNLOAD_EXTRAS = (
+    'APT_CONFIG="$MMDEBSTRAP_APT_CONFIG" apt-get install --yes --download-only ca-certificates tzdata'
+    ' && mkdir "$1/extras" && mv "$1"/var/cache/apt/archives/*.deb "$1/extras"'
+)
 
 
 def create_system(suite: str, root: pathlib.Path) -> None:
@@ -35,8 +37,7 @@ class System:
 
     def _command(self, script: str, user: str = NOBODY) -> list[str]:
         variables = [f"{name}={value}" for name, value in self.variables.items()]
-        return ["/usr/sbin/chroot", f"--userspec={user}", str(self.root), "env", "-i", *variables,
-                "bash", "-ec", f"cd {shlex.quote(HOME)}\n{script}"]
+        return ["/usr/sbin/chroot", f"--userspec={user}", str(self.root), "env", "-i", *variables, "bash", "-ec", f"cd {shlex.quote(HOME)}\n{script}"]
 
     def run(self, script: str, user: str = NOBODY) -> str:
         """Returns the standard output of shell commands that must succeed."""

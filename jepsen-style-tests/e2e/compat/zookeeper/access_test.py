@@ -1,6 +1,6 @@
 """Access to the ZooKeeper listener: TLS, super users, required authentication, rate limits and the audit log.
 
-    python3 -m e2e zookeeper_access [unittest's arguments]
+python3 -m e2e zookeeper_access [unittest's arguments]
 """
 
 import contextlib
@@ -17,14 +17,31 @@ from cluster import Authority, Pair, Tls
 from cluster.member import MemberFailed
 from e2e.support.zookeeper.fixture import ListenerTest
 from e2e.support.zookeeper.wire import (
-    OPEN_ACL, PING_XID, Error, Mode, Op, Wire, acls, buf, create_body, digest, four_letters, i32, multi_body, read_body, set_body,
-    version_body)
+    OPEN_ACL,
+    PING_XID,
+    Error,
+    Mode,
+    Op,
+    Wire,
+    acls,
+    buf,
+    create_body,
+    digest,
+    four_letters,
+    i32,
+    multi_body,
+    read_body,
+    set_body,
+    version_body,
+)
 
 JAAS = 'Server { org.apache.zookeeper.server.auth.DigestLoginModule required user_ann="ann-secret" user_boss="boss-secret"; };'
 # Subjects, as release 0a9ce963 and as ZooKeeper 3.9.4 spell them.
 SPELLINGS = {
-    "/O=Ex/CN=app/emailAddress=ops@example.com":
-        ("emailAddress=ops@example.com,CN=app,O=Ex", "1.2.840.113549.1.9.1=#160f6f7073406578616d706c652e636f6d,CN=app,O=Ex"),
+    "/O=Ex/CN=app/emailAddress=ops@example.com": (
+        "emailAddress=ops@example.com,CN=app,O=Ex",
+        "1.2.840.113549.1.9.1=#160f6f7073406578616d706c652e636f6d,CN=app,O=Ex",
+    ),
     "/street=Main/O=Ex/CN=app": ("CN=app,O=Ex,street=Main", "CN=app,O=Ex,STREET=Main"),
     "/serialNumber=12/postalCode=1/CN=app": ("CN=app,postalCode=1,serialNumber=12", "CN=app,2.5.4.17=#0c0131,2.5.4.5=#13023132"),
     "/OU=env=prod/CN=a": ("CN=a,OU=env=prod", "CN=a,OU=env\\=prod"),
@@ -95,9 +112,32 @@ class TlsTest(AccessTest):
 
     def session_with_subject(self, subject: str) -> Wire:
         pair = Pair(f"{self.folder}/subject.crt", f"{self.folder}/subject.key")
-        subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", subject,
-                        "-CA", self.authority.cert, "-CAkey", f"{self.authority.directory}/ca.key", "-addext", "basicConstraints=CA:FALSE",
-                        "-out", pair.cert, "-keyout", pair.key], check=True, capture_output=True)
+        subprocess.run(
+            [
+                "openssl",
+                "req",
+                "-x509",
+                "-newkey",
+                "ec",
+                "-pkeyopt",
+                "ec_paramgen_curve:P-256",
+                "-nodes",
+                "-subj",
+                subject,
+                "-CA",
+                self.authority.cert,
+                "-CAkey",
+                f"{self.authority.directory}/ca.key",
+                "-addext",
+                "basicConstraints=CA:FALSE",
+                "-out",
+                pair.cert,
+                "-keyout",
+                pair.key,
+            ],
+            check=True,
+            capture_output=True,
+        )
         return self.enterContext(Wire(self.address, self.context(pair)))
 
     def test_x509_acls_of_zookeeper_and_of_earlier_releases_admit_their_owner(self) -> None:
@@ -133,10 +173,13 @@ class AuthenticationTest(AccessTest):
     def test_super_users_pass_every_acl(self) -> None:
         self.start(self.sasl_flag(), "--zookeeper-super-user=boss", f"--zookeeper-super-digest={digest('super', 'secret')}")
         self.session().ok(Op.CREATE, create_body("/a", acl=ONLY_NOBODY))
-        for method, user, password, error in ((Wire.add_digest, "super", "secret", 0), (Wire.digest_md5, "boss", "boss-secret", 0),
-                                              (Wire.add_digest, "super", "wrong", Error.NO_AUTH),
-                                              (Wire.add_digest, "boss", "boss-secret", Error.NO_AUTH),
-                                              (Wire.digest_md5, "ann", "ann-secret", Error.NO_AUTH)):
+        for method, user, password, error in (
+            (Wire.add_digest, "super", "secret", 0),
+            (Wire.digest_md5, "boss", "boss-secret", 0),
+            (Wire.add_digest, "super", "wrong", Error.NO_AUTH),
+            (Wire.add_digest, "boss", "boss-secret", Error.NO_AUTH),
+            (Wire.digest_md5, "ann", "ann-secret", Error.NO_AUTH),
+        ):
             with self.subTest(method=method.__name__, user=user, password=password):
                 wire = self.session()
                 method(wire, user, password)
@@ -148,6 +191,7 @@ class AuthenticationTest(AccessTest):
             wire = self.session()
             wire.digest_md5("super", "boss-secret")
             return wire.call(Op.GET_DATA, read_body("/a")).err
+
         self.start(f"--zookeeper-sasl-users-file={self.file(JAAS.replace('user_boss', 'user_super'))}")
         self.session().ok(Op.CREATE, create_body("/a", acl=[(31, "sasl", "ann")]))
         self.assertEqual(error_of_super(), Error.NO_AUTH)
@@ -274,10 +318,15 @@ class AuditTest(AccessTest):
         created = wire.ok(Op.CREATE, create_body("/a-", b"node-secret", Mode.SEQUENTIAL))
         node = created.string()
         wire.ok(Op.GET_DATA, read_body(node))
-        wire.pipeline([(Op.SET_DATA, set_body(node, version=7)),
-                       (Op.MULTI, multi_body((Op.CREATE, create_body("/b")), (Op.DELETE, version_body("/b")))),
-                       (Op.SET_ACL, buf(node) + acls(ONLY_NOBODY) + i32(-1)), (Op.SET_ACL, buf(node) + acls(OPEN_ACL) + i32(-1)),
-                       (Op.DELETE, version_body(node))])
+        wire.pipeline(
+            [
+                (Op.SET_DATA, set_body(node, version=7)),
+                (Op.MULTI, multi_body((Op.CREATE, create_body("/b")), (Op.DELETE, version_body("/b")))),
+                (Op.SET_ACL, buf(node) + acls(ONLY_NOBODY) + i32(-1)),
+                (Op.SET_ACL, buf(node) + acls(OPEN_ACL) + i32(-1)),
+                (Op.DELETE, version_body(node)),
+            ]
+        )
         wire.ok(Op.CLOSE)
         self.session().digest_md5("ann", "wrong-secret")
         self.assertEqual(self.member.terminate(), 0)
@@ -286,18 +335,29 @@ class AuditTest(AccessTest):
         self.assertNotIn("secret", text)
         lines = [json.loads(line) for line in text.splitlines()][2:]  # the start has opened and closed a session
         self.assertEqual({line["address"] for line in lines}, {"127.0.0.1"})
-        self.assertEqual([(line["method"].removeprefix("/zookeeper.ZooKeeper/"), line.get("user"), line["outcome"],
-                           [f"{key['op']} {key['key']}" for key in line.get("keys", [])]) for line in lines], [
-            ("Connect", None, "OK", []),
-            ("Auth", "sasl:ann", "OK", []),
-            ("Create", "sasl:ann", "OK", [f"put zk{node}"]),
-            ("SetData", "sasl:ann", "FailedPrecondition", [f"put zk{node}"]),
-            ("Multi", "sasl:ann", "OK", ["put zk/b", "delete zk/b"]),
-            ("SetACL", "sasl:ann", "OK", [f"put zk.node/{node}"]),
-            ("SetACL", "sasl:ann", "PermissionDenied", [f"put zk.node/{node}"]),
-            ("Delete", "sasl:ann", "OK", [f"delete zk{node}"]),
-            ("CloseSession", "sasl:ann", "OK", []),
-            ("Connect", None, "OK", []),
-            ("Auth", None, "PermissionDenied", [])])
+        self.assertEqual(
+            [
+                (
+                    line["method"].removeprefix("/zookeeper.ZooKeeper/"),
+                    line.get("user"),
+                    line["outcome"],
+                    [f"{key['op']} {key['key']}" for key in line.get("keys", [])],
+                )
+                for line in lines
+            ],
+            [
+                ("Connect", None, "OK", []),
+                ("Auth", "sasl:ann", "OK", []),
+                ("Create", "sasl:ann", "OK", [f"put zk{node}"]),
+                ("SetData", "sasl:ann", "FailedPrecondition", [f"put zk{node}"]),
+                ("Multi", "sasl:ann", "OK", ["put zk/b", "delete zk/b"]),
+                ("SetACL", "sasl:ann", "OK", [f"put zk.node/{node}"]),
+                ("SetACL", "sasl:ann", "PermissionDenied", [f"put zk.node/{node}"]),
+                ("Delete", "sasl:ann", "OK", [f"delete zk{node}"]),
+                ("CloseSession", "sasl:ann", "OK", []),
+                ("Connect", None, "OK", []),
+                ("Auth", None, "PermissionDenied", []),
+            ],
+        )
         self.assertEqual(int(lines[0]["lease"], 16), wire.session)
         self.assertEqual((lines[2]["revision"], lines[3]["message"]), (created.zxid, "BadVersion"))

@@ -1,6 +1,6 @@
 """Snapshots and continuous backups restore the ZooKeeper tree. `migrate` and `make-mirror` leave it out.
 
-    python3 -m e2e zookeeper_copies [unittest's arguments]
+python3 -m e2e zookeeper_copies [unittest's arguments]
 """
 
 import signal
@@ -139,8 +139,7 @@ class CopyTest(ListenerTest):
         self.assertIn(f"the destination {LEFT_OUT}", self.migrate(self.plain, self.member, self.use_tree))
         self.assertEqual([key for key in keys_of(self.member) if not key.startswith(b"zk")], [b"a", b"zz"])
         call(self.plain, "KV.DeleteRange", key=b"zz")
-        self.assertIn("not empty", run_ctl("migrate", f"--from={self.plain.client_url}", f"--endpoints={self.member.client_url}",
-                                           check=False).stderr)
+        self.assertIn("not empty", run_ctl("migrate", f"--from={self.plain.client_url}", f"--endpoints={self.member.client_url}", check=False).stderr)
         self.migrate(self.plain, self.member, self.use_tree, "--replace")
         self.assertEqual([key for key in keys_of(self.member) if not key.startswith(b"zk")], [b"a"])
         self.assertEqual(self.wire.ok(Op.GET_DATA, read_body("/lock")).buffer(), b"held")

@@ -1,6 +1,6 @@
 """Sessions, locks and watches stay correct through partitions, a restart of all members, and the installation of a snapshot.
 
-    python3 -m e2e zookeeper_faults [unittest's arguments]
+python3 -m e2e zookeeper_faults [unittest's arguments]
 """
 
 import concurrent.futures
@@ -10,7 +10,21 @@ import time
 from cluster import Member
 from e2e.support.zookeeper.fixture import ListenerTest
 from e2e.support.zookeeper.wire import (
-    PING_XID, SET_WATCHES_XID, Event, Mode, Op, Wire, buf, create_body, i64, multi_body, read_body, set_body, strings, version_body)
+    PING_XID,
+    SET_WATCHES_XID,
+    Event,
+    Mode,
+    Op,
+    Wire,
+    buf,
+    create_body,
+    i64,
+    multi_body,
+    read_body,
+    set_body,
+    strings,
+    version_body,
+)
 
 SHORT_TIMEOUT_MS = 3000
 PING_INTERVAL_S = 0.05
@@ -37,6 +51,7 @@ class FaultsTest(ListenerTest):
 
     def take_lock(self, member: Member) -> Wire:
         """Blocks until a new session with a short timeout has created the ephemeral node /lock."""
+
         def holder() -> Wire | None:
             wire = self.session(member, timeout_ms=SHORT_TIMEOUT_MS)
             with contextlib.suppress(ConnectionError):
@@ -44,6 +59,7 @@ class FaultsTest(ListenerTest):
                     return wire
             wire.end()
             return None
+
         return self.eventually(holder, "the lock to be free")
 
     def check_holder_is_disconnected_first(self, isolated: Member, other: Member) -> None:
@@ -127,8 +143,13 @@ class FaultsTest(ListenerTest):
         # The follower gets the entries that were already on their way to it, so the changes come after more than fit there.
         for _ in range(40):
             writer.ok(Op.SET_DATA, set_body("/filler", bytes(500_000)))
-        for op, body in ((Op.SET_DATA, set_body("/changed")), (Op.DELETE, version_body("/deleted")), (Op.CREATE, create_body("/created")),
-                         (Op.CREATE, create_body("/parent/child")), *[(Op.SET_DATA, set_body("/filler"))] * 200):
+        for op, body in (
+            (Op.SET_DATA, set_body("/changed")),
+            (Op.DELETE, version_body("/deleted")),
+            (Op.CREATE, create_body("/created")),
+            (Op.CREATE, create_body("/parent/child")),
+            *[(Op.SET_DATA, set_body("/filler"))] * 200,
+        ):
             writer.ok(op, body)
         self.cluster.faults.heal()
         self.eventually(lambda: follower.metric(SNAPSHOTS_INSTALLED), "the follower to install a snapshot")
@@ -137,5 +158,7 @@ class FaultsTest(ListenerTest):
         seen_zxid, watcher = watcher.zxid, self.resume(watcher, follower)
         watcher.ok(Op.SET_WATCHES, i64(seen_zxid) + strings(data) + strings(absent) + strings(children), SET_WATCHES_XID)
         writer.ok(Op.SET_DATA, set_body("/unchanged"))
-        self.assertEqual(watcher.seen(), [(Event.CHANGED, "/changed"), (Event.DELETED, "/deleted"), (Event.CREATED, "/created"),
-                                          (Event.CHILD, "/parent"), (Event.CHANGED, "/unchanged")])
+        self.assertEqual(
+            watcher.seen(),
+            [(Event.CHANGED, "/changed"), (Event.DELETED, "/deleted"), (Event.CREATED, "/created"), (Event.CHILD, "/parent"), (Event.CHANGED, "/unchanged")],
+        )

@@ -1,6 +1,6 @@
 """Imports the files of a real ZooKeeper that wrote its snapshots under load, and compares the two trees node by node.
 
-    python3 -m e2e zookeeper_import [--release 3.8|3.9] [--seed N]
+python3 -m e2e zookeeper_import [--release 3.8|3.9] [--seed N]
 """
 
 import argparse
@@ -18,7 +18,24 @@ from e2e.support.packages import UnavailableError
 from e2e.support.zookeeper.listening import ListeningCluster
 from e2e.support.zookeeper.reference import RELEASES, Reference
 from e2e.support.zookeeper.wire import (
-    OPEN_ACL, Acl, Address, Mode, Op, Stat, Wire, acls, buf, create_body, digest, i32, i64, multi_body, read_body, set_body, version_body)
+    OPEN_ACL,
+    Acl,
+    Address,
+    Mode,
+    Op,
+    Stat,
+    Wire,
+    acls,
+    buf,
+    create_body,
+    digest,
+    i32,
+    i64,
+    multi_body,
+    read_body,
+    set_body,
+    version_body,
+)
 
 USER = ("importer", "secret")
 WRITERS, BATCHES, BATCH_SIZE = 3, 40, 50
@@ -112,7 +129,7 @@ def check_older_snapshots(data_dir: pathlib.Path, expected: pathlib.Path, flags:
     copy = pathlib.Path(shutil.copytree(data_dir, expected.with_name("copy")))
     snapshots = sorted(copy.glob("version-2/snapshot.*"), key=lambda path: -int(path.name.split(".")[1], 16))
     for snapshot in snapshots:
-        snapshot.write_bytes(snapshot.read_bytes()[:snapshot.stat().st_size // 2])
+        snapshot.write_bytes(snapshot.read_bytes()[: snapshot.stat().st_size // 2])
         output = import_files(copy, copy / "older.db", flags)
         assert f"Read {snapshot} " not in output and (copy / "older.db").read_bytes() == expected.read_bytes(), output
         snapshot.unlink()
@@ -120,8 +137,12 @@ def check_older_snapshots(data_dir: pathlib.Path, expected: pathlib.Path, flags:
 
 
 def run(class_path: str, compression: str, seed: int, folder: pathlib.Path) -> None:
-    properties = {"zookeeper.snapCount": 400, "zookeeper.preAllocSize": 256, "zookeeper.snapshot.compression.method": compression,
-                  "znode.container.checkIntervalMs": NEVER_MS}
+    properties = {
+        "zookeeper.snapCount": 400,
+        "zookeeper.preAllocSize": 256,
+        "zookeeper.snapshot.compression.method": compression,
+        "znode.container.checkIntervalMs": NEVER_MS,
+    }
     settings = {"dataLogDir": folder / "logs"} if compression == "gz" else {}
     flags = [f"--log-dir={directory}" for directory in settings.values()]
     tree = folder / "tree.db"
@@ -142,7 +163,7 @@ def run(class_path: str, compression: str, seed: int, folder: pathlib.Path) -> N
         expected = without_ephemerals(before, zxid=1 << 32)
         assert snapshots > 3 and 100 < len(expected) < len(before), (snapshots, len(expected), len(before))
     with ListeningCluster(1, flags=("--zookeeper-reap-interval=1h",)) as cluster:
-        member, = cluster.members
+        (member,) = cluster.members
         restore_snapshot(member, tree)
         with cluster.session(member, session=reader.session, password=reader.password, zxid=reader.zxid) as old:
             assert old.timeout_ms == 0, "a session of ZooKeeper has not expired"

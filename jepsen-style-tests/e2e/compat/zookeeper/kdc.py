@@ -45,23 +45,24 @@ class Kdc:
 
     def __init__(self, workspace: Workspace):
         self.folder = workspace.directory
-        port, = workspace.ports(1)
+        (port,) = workspace.ports(1)
         self.configuration = self.folder / "krb5.conf"
         for path, text in ((self.configuration, CONFIGURATION), (self.folder / "kdc.conf", KDC_CONFIGURATION)):
             path.write_text(text.format(realm=REALM, address=f"{HOST}:{port}", folder=self.folder))
-        self.environment = {"KRB5_CONFIG": str(self.configuration), "KRB5_KDC_PROFILE": f"{self.folder}/kdc.conf",
-                            "KRB5CCNAME": f"FILE:{self.folder}/tickets"}
+        self.environment = {"KRB5_CONFIG": str(self.configuration), "KRB5_KDC_PROFILE": f"{self.folder}/kdc.conf", "KRB5CCNAME": f"FILE:{self.folder}/tickets"}
         self._run("/usr/sbin/kdb5_util", "create", "-s", "-P", "master-password")
         workspace.start("kdc", ["/usr/sbin/krb5kdc", "-n"], self.environment)
 
         def listens() -> bool:
             with socket.socket() as probe:
                 return probe.connect_ex((HOST, port)) == 0
+
         wait_until(listens, HANG_LIMIT_S, "the KDC to listen")
 
     def _run(self, *command: str) -> None:
-        done = subprocess.run(command, env=os.environ | self.environment, stdin=subprocess.DEVNULL, capture_output=True, text=True,
-                              timeout=HANG_LIMIT_S, check=False)
+        done = subprocess.run(
+            command, env=os.environ | self.environment, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=HANG_LIMIT_S, check=False
+        )
         assert done.returncode == 0, f"{' '.join(command)}: {done.stdout}{done.stderr}"
 
     def add(self, *principals: str) -> None:

@@ -1,6 +1,6 @@
 """Kerberos logins on the ZooKeeper listener, against a real KDC: Java's client, kazoo, new keys, and the causes of failures.
 
-    python3 -m e2e zookeeper_kerberos [unittest's arguments]
+python3 -m e2e zookeeper_kerberos [unittest's arguments]
 """
 
 import base64
@@ -71,15 +71,19 @@ class KerberosTest(ListenerTest):
         self.start(f"--zookeeper-kerberos-keytab={self.keytab}", f"--audit-log={self.audit}", *flags)
 
     def jaas(self, section, keytab, principal, more=""):
-        return self.file(f'{section} {{\n  com.sun.security.auth.module.Krb5LoginModule required\n  useKeyTab=true\n  keyTab="{keytab}"\n'
-                         f'  storeKey=true\n  useTicketCache=false\n  principal="{principal}";\n{more}}};\n')
+        return self.file(
+            f'{section} {{\n  com.sun.security.auth.module.Krb5LoginModule required\n  useKeyTab=true\n  keyTab="{keytab}"\n'
+            f'  storeKey=true\n  useTicketCache=false\n  principal="{principal}";\n{more}}};\n'
+        )
 
     def logins(self, count):
         """Returns the audit log's lines about authentication, once it has so many."""
+
         def read():
             lines = [json.loads(line) for line in self.audit.read_text().split("\n")[:-1]]
             found = [line for line in lines if line["method"].endswith("/Auth")]
             return found if len(found) >= count else None
+
         return self.eventually(read, f"{count} logins in the audit log")
 
     def assert_rejected(self, initiator, cause, **choices):
@@ -90,31 +94,50 @@ class KerberosTest(ListenerTest):
 
         def line():
             return next((line for line in self.logins(1) if int(line["lease"], 16) == wire.session), None)
+
         self.assertRegex(self.eventually(line, "the audit line")["message"], cause)
 
     def java_session(self, connect_string, commands):
-        flags = [*JAVA[1:], f"-Djava.security.krb5.conf={self.kdc.configuration}", f"-Dzookeeper.server.principal={SERVICE}",
-                 f"-Djava.security.auth.login.config={self.jaas('Client', self.client_keytab, CLIENT)}"]
+        flags = [
+            *JAVA[1:],
+            f"-Djava.security.krb5.conf={self.kdc.configuration}",
+            f"-Dzookeeper.server.principal={SERVICE}",
+            f"-Djava.security.auth.login.config={self.jaas('Client', self.client_keytab, CLIENT)}",
+        ]
         return output_of(["env", f"CLIENT_JVMFLAGS={' '.join(flags)}", ZKCLI, "-server", connect_string], commands)
 
     def test_java_gets_the_same_identity_as_from_zookeeper_with_the_same_jaas_file(self):
         jaas, rules = self.jaas("Server", self.keytab, f"{SERVICE}@{REALM}"), "RULE:[2:$1@$0](rs@.*)s/(.)s@.*/hbase-$1/ DEFAULT"
-        self.start(f"--zookeeper-sasl-users-file={jaas}", f"--zookeeper-kerberos-auth-to-local={rules}", "--zookeeper-kerberos-remove-host",
-                   "--zookeeper-require-auth=true")
-        properties = {"java.security.auth.login.config": jaas, "java.security.krb5.conf": self.kdc.configuration,
-                      "zookeeper.security.auth_to_local": rules, "zookeeper.kerberos.removeHostFromPrincipal": "true",
-                      "zookeeper.authProvider.1": "org.apache.zookeeper.server.auth.SASLAuthenticationProvider"}
+        self.start(
+            f"--zookeeper-sasl-users-file={jaas}",
+            f"--zookeeper-kerberos-auth-to-local={rules}",
+            "--zookeeper-kerberos-remove-host",
+            "--zookeeper-require-auth=true",
+        )
+        properties = {
+            "java.security.auth.login.config": jaas,
+            "java.security.krb5.conf": self.kdc.configuration,
+            "zookeeper.security.auth_to_local": rules,
+            "zookeeper.kerberos.removeHostFromPrincipal": "true",
+            "zookeeper.authProvider.1": "org.apache.zookeeper.server.auth.SASLAuthenticationProvider",
+        }
         reference = self.enterContext(Reference(debian_class_path(), properties))
         for server in (self.cluster, reference):
-            output = self.java_session(server.connect_string, "create /mine secret auth::cdrwa\nget /mine\ngetAcl /mine\nwhoami\n"
-                                                              "create /other x sasl:hbase-r:cdrwa\nget /other\n")
+            output = self.java_session(
+                server.connect_string, "create /mine secret auth::cdrwa\nget /mine\ngetAcl /mine\nwhoami\ncreate /other x sasl:hbase-r:cdrwa\nget /other\n"
+            )
             for line in ("secret", f"'sasl,'hbase-r@{REALM}", f"sasl: hbase-r@{REALM}", "Insufficient permission : /other"):
                 self.assertIn(line, output.splitlines(), output)
 
     def test_kazoo_logs_in_again_on_another_member(self):
         self.start(f"--zookeeper-kerberos-keytab={self.keytab}", "--zookeeper-require-auth=true", *SHORTEN, size=3)
-        client = KazooClient(self.cluster.connect_string, timeout=40, randomize_hosts=False, sasl_options={"mechanism": "GSSAPI"},
-                             command_retry={"max_tries": -1, "deadline": HANG_LIMIT_S})
+        client = KazooClient(
+            self.cluster.connect_string,
+            timeout=40,
+            randomize_hosts=False,
+            sasl_options={"mechanism": "GSSAPI"},
+            command_retry={"max_tries": -1, "deadline": HANG_LIMIT_S},
+        )
         client.start(HANG_LIMIT_S)
         self.addCleanup(client.close)
         self.addCleanup(client.stop)

@@ -16,8 +16,7 @@ from collections.abc import Callable, Iterator
 
 from cluster import HANG_LIMIT_S, wait_until
 from e2e.support.zookeeper.listening import ListeningCluster
-from e2e.support.zookeeper.wire import (
-    NOTIFICATION_XID, Address, Event, Mode, Op, Reply, Stat, Wire, buf, create_body, i32, i64, read_body, set_body, strings)
+from e2e.support.zookeeper.wire import NOTIFICATION_XID, Address, Event, Mode, Op, Reply, Stat, Wire, buf, create_body, i32, i64, read_body, set_body, strings
 
 CLIENTS = 6
 TIMEOUT_MS = 10_000
@@ -70,18 +69,26 @@ class Client:
     def _set_watches(self) -> None:
         self._counted_to, self._uncounted_zxids = None, []
         armed = [self._watched_once] if self._armed_at else []
-        self._exchange([(Op.SET_WATCHES, i64(self.wire.zxid) + strings(armed) + strings([]) * 2, lambda _: None),
-                        (Op.EXISTS, read_body(self._watched_once), self._check_one_shot_watch),
-                        (Op.ADD_WATCH, buf(self._watched_always) + i32(0), lambda _: None),
-                        (Op.EXISTS, read_body(self._own), self._check_own_version)])
+        self._exchange(
+            [
+                (Op.SET_WATCHES, i64(self.wire.zxid) + strings(armed) + strings([]) * 2, lambda _: None),
+                (Op.EXISTS, read_body(self._watched_once), self._check_one_shot_watch),
+                (Op.ADD_WATCH, buf(self._watched_always) + i32(0), lambda _: None),
+                (Op.EXISTS, read_body(self._own), self._check_own_version),
+            ]
+        )
 
     def _write_and_read(self) -> None:
         self._unacknowledged = WRITES_IN_PIPELINE
         arms = self._armed_at is None
         versions = range(self.version, self.version + WRITES_IN_PIPELINE)
-        self._exchange([*((Op.SET_DATA, set_body(self._own, b"data", version), self._acknowledge) for version in versions),
-                        (Op.EXISTS, read_body(self._watched_once, arms), self._arm if arms else self._check_one_shot_watch),
-                        (Op.EXISTS, read_body(self._watched_always), self._check_persistent_watch)])
+        self._exchange(
+            [
+                *((Op.SET_DATA, set_body(self._own, b"data", version), self._acknowledge) for version in versions),
+                (Op.EXISTS, read_body(self._watched_once, arms), self._arm if arms else self._check_one_shot_watch),
+                (Op.EXISTS, read_body(self._watched_always), self._check_persistent_watch),
+            ]
+        )
         self.pipelines += 1
 
     def _exchange(self, requests: list[tuple[Op, bytes, Callable[[Reply], None]]]) -> None:
@@ -132,8 +139,11 @@ class Client:
 def kill_leaders(cluster: ListeningCluster, clients: list[Client], runs: list[concurrent.futures.Future], kills: int) -> None:
     def await_progress() -> None:
         goals = [client.pipelines + PIPELINES_BETWEEN_KILLS for client in clients]
-        wait_until(lambda: any(run.done() for run in runs) or all(c.pipelines >= goal for c, goal in zip(clients, goals, strict=True)),
-                   HANG_LIMIT_S, "all clients to make progress")
+        wait_until(
+            lambda: any(run.done() for run in runs) or all(c.pipelines >= goal for c, goal in zip(clients, goals, strict=True)),
+            HANG_LIMIT_S,
+            "all clients to make progress",
+        )
         for run in filter(concurrent.futures.Future.done, runs):
             run.result()
 
@@ -145,8 +155,11 @@ def kill_leaders(cluster: ListeningCluster, clients: list[Client], runs: list[co
         leader.kill()
         await_progress()
         survived = sum(client.wire is wire for client, wire in elsewhere)
-        print(f"kill {number}, of {leader.name}: {survived} of the {len(elsewhere)} connections to other members survived; "
-              f"all clients made progress within {time.monotonic() - began:.1f} s", flush=True)
+        print(
+            f"kill {number}, of {leader.name}: {survived} of the {len(elsewhere)} connections to other members survived; "
+            f"all clients made progress within {time.monotonic() - began:.1f} s",
+            flush=True,
+        )
         survivors += survived
         leader.start()
         cluster.wait_serving(leader)

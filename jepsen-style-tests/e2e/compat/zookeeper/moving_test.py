@@ -1,6 +1,6 @@
 """The commands for a move from and to ZooKeeper, as far as they need no Java.
 
-    python3 -m e2e zookeeper_moving [unittest's arguments]
+python3 -m e2e zookeeper_moving [unittest's arguments]
 """
 
 import contextlib
@@ -40,12 +40,17 @@ class MovingTest(ListenerTest):
         self.assertIn("backup restore", self.ctl("snapshot", "export-zookeeper", str(folder / "archive"), f"--output={folder}/two", fails=True))
         backup("restore", folder / "archive", "--bump-revision=0", f"--output={folder}/restored.db.gz")
         with open(folder / "restored.db.gz", "rb") as restored:
-            subprocess.run([CTL, "snapshot", "export-zookeeper", "-", f"--output={folder}/two"], stdin=restored, check=True,
-                           timeout=HANG_LIMIT_S, env=tool_environment(), stdout=subprocess.DEVNULL)
+            subprocess.run(
+                [CTL, "snapshot", "export-zookeeper", "-", f"--output={folder}/two"],
+                stdin=restored,
+                check=True,
+                timeout=HANG_LIMIT_S,
+                env=tool_environment(),
+                stdout=subprocess.DEVNULL,
+            )
         self.assertEqual(*((folder / name / "version-2/snapshot.100000000").read_bytes() for name in ("one", "two")))
 
-        done = run_ctl("snapshot", "import-zookeeper", folder / "two", f"--output={folder}/tree.db", "--allow-data-loss",
-                       "--quota-backend-bytes=100000")
+        done = run_ctl("snapshot", "import-zookeeper", folder / "two", f"--output={folder}/tree.db", "--allow-data-loss", "--quota-backend-bytes=100000")
         self.assertIn("exceeds the quota of 100000 bytes", done.stderr)
         restore_snapshot(self.member, folder / "tree.db")
         self.assertEqual(read_tree(self.session()), without_ephemerals(before, zxid=1 << 32))

@@ -32,8 +32,11 @@ def start_servers(release: str | None, cleanups: contextlib.ExitStack) -> dict[s
     users = pathlib.Path(cleanups.enter_context(tempfile.TemporaryDirectory())) / "jaas.conf"
     users.write_text(JAAS)
     if release:
-        properties = {"java.security.auth.login.config": users, "znode.container.checkIntervalMs": REAP_INTERVAL_MS,
-                      "zookeeper.authProvider.1": "org.apache.zookeeper.server.auth.SASLAuthenticationProvider"}
+        properties = {
+            "java.security.auth.login.config": users,
+            "znode.container.checkIntervalMs": REAP_INTERVAL_MS,
+            "zookeeper.authProvider.1": "org.apache.zookeeper.server.auth.SASLAuthenticationProvider",
+        }
         return {"reference": cleanups.enter_context(Reference(RELEASES[release](), properties)).address}
     flags = (f"--zookeeper-sasl-users-file={users}", f"--zookeeper-reap-interval={REAP_INTERVAL_MS}ms")
     cluster = cleanups.enter_context(ListeningCluster(flags=flags, steady=True))
@@ -42,6 +45,7 @@ def start_servers(release: str | None, cleanups: contextlib.ExitStack) -> dict[s
 
 def run_checks(checks: list[Check], servers: dict[str, Address]) -> int:
     """Runs each check against each server, below a node of its own. Returns the number of failures."""
+
     def fails(check: Check, server: str) -> bool:
         try:
             with Case(servers[server], clients[server], f"/{server}/{check.__name__}") as case:

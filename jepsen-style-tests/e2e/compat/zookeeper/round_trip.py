@@ -1,6 +1,6 @@
 """Moves a tree from a real ZooKeeper to Conclave and back, and compares it node by node after each move.
 
-    python3 -m e2e zookeeper_export [--nodes N] [--ensemble] [--release 3.8|3.9] [--seed N]
+python3 -m e2e zookeeper_export [--nodes N] [--ensemble] [--release 3.8|3.9] [--seed N]
 """
 
 import argparse
@@ -14,15 +14,13 @@ from collections.abc import Iterator, Mapping
 
 from cluster import HANG_LIMIT_S, Member, wait_until
 from e2e import SKIPPED
-from e2e.compat.zookeeper.importing import (
-    CONFIG, NEVER_MS, Node, log_in, random_acl, read_tree, take_sequence_numbers, without_ephemerals, write)
+from e2e.compat.zookeeper.importing import CONFIG, NEVER_MS, Node, log_in, random_acl, read_tree, take_sequence_numbers, without_ephemerals, write
 from e2e.support.ctl import restore_flags, tool_environment
 from e2e.support.packages import UnavailableError
 from e2e.support.settings import CTL
 from e2e.support.zookeeper.listening import ListeningCluster
 from e2e.support.zookeeper.reference import JAVA, RELEASES, Reference, ensemble_lines
-from e2e.support.zookeeper.wire import (
-    Address, Error, Mode, Op, Wire, acls, buf, create_body, i32, i64, multi_body, read_body, set_body, version_body)
+from e2e.support.zookeeper.wire import Address, Error, Mode, Op, Wire, acls, buf, create_body, i32, i64, multi_body, read_body, set_body, version_body
 
 BULK, FOLDER_NODES = "/bulk", 1000
 STEP_LIMIT_S = 900
@@ -45,8 +43,12 @@ class Server(Reference):
 
     def __init__(self, class_path: str, data: pathlib.Path | None = None, settings: Mapping[str, object] | None = None, myid: int = 0):
         # With worker threads, each request waits for the scheduler twice.
-        properties = {"znode.container.checkIntervalMs": NEVER_MS, "zookeeper.snapCount": 1500, "zookeeper.nio.numWorkerThreads": 0,
-                      "zookeeper.globalOutstandingLimit": 10 * FOLDER_NODES}
+        properties = {
+            "znode.container.checkIntervalMs": NEVER_MS,
+            "zookeeper.snapCount": 1500,
+            "zookeeper.nio.numWorkerThreads": 0,
+            "zookeeper.globalOutstandingLimit": 10 * FOLDER_NODES,
+        }
         super().__init__(class_path, properties, settings, myid)
         self._data = data
 
@@ -68,8 +70,14 @@ class Peer(Server):
 
 def ctl(*arguments: object) -> tuple[str, int]:
     """Runs conclavectl, which must succeed. Returns its output, and its peak memory in MiB."""
-    done = subprocess.run([sys.executable, "-S", "-c", MEASURE, CTL, *map(str, arguments)], text=True, capture_output=True,
-                          timeout=STEP_LIMIT_S, check=False, env=tool_environment() | {"XDG_CONFIG_HOME": "/nonexistent"})
+    done = subprocess.run(
+        [sys.executable, "-S", "-c", MEASURE, CTL, *map(str, arguments)],
+        text=True,
+        capture_output=True,
+        timeout=STEP_LIMIT_S,
+        check=False,
+        env=tool_environment() | {"XDG_CONFIG_HOME": "/nonexistent"},
+    )
     assert done.returncode == 0, f"{arguments}: {done.stderr}"
     output, _, kibibytes = done.stdout.rstrip().rpartition("\n")
     return f"{done.stderr}{output}", int(kibibytes) // 1024
@@ -111,11 +119,13 @@ def raw_replies(wire: Wire, op: Op, bodies: list[bytes]) -> list[bytes]:
 
 def fingerprints(wire: Wire) -> Iterator[tuple[str, int, int]]:
     """Yields each folder that `fill` has created, its number of nodes, and a hash of their paths, data, Stat and ACLs."""
+
     def children(path: str) -> list[str]:
         return sorted(f"{path}/{name}" for name in wire.ok(Op.GET_CHILDREN, read_body(path)).strings())
+
     for folder in children(BULK):
         paths = [buf(path) for path in (folder, *children(folder))]
-        data, = raw_replies(wire, Op.MULTI_READ, [multi_body(*((Op.GET_DATA, path + b"\0") for path in paths))])
+        (data,) = raw_replies(wire, Op.MULTI_READ, [multi_body(*((Op.GET_DATA, path + b"\0") for path in paths))])
         assert FAILED_PART not in data, f"cannot read a node of {folder}"
         yield folder, len(paths), hash((*paths, data, *raw_replies(wire, Op.GET_ACL, paths)))
 
@@ -142,12 +152,14 @@ def check_continues(address: Address, old: Wire, folders: int) -> None:
 
 def check_cleanup(class_path: str, data: pathlib.Path) -> None:
     """Checks that ZooKeeper knows the kinds of nodes: it deletes the TTL nodes and containers that are due, and no others."""
+
     class Cleaning(Server):
         java = (*Server.java, "-Dznode.container.maxPerMinute=1000000")
 
         def start(self) -> None:
             self._properties["znode.container.checkIntervalMs"] = 200
             super().start()
+
     with Cleaning(class_path, data) as zookeeper, Wire(zookeeper.address) as wire:
         wire.ok(Op.DELETE, version_body("/container/child"))
         wait_until(lambda: not wire.stat("/container") and not wire.stat("/short-ttl"), HANG_LIMIT_S, "ZooKeeper to delete the nodes")
@@ -171,7 +183,7 @@ def run(class_path: str, options: argparse.Namespace, folder: pathlib.Path) -> N
         zookeeper.kill()
         convert("import-zookeeper", zookeeper.data_dir, folder / "tree.db")
     with ListeningCluster(1, flags=("--zookeeper-reap-interval=1h",)) as cluster:
-        member, = cluster.members
+        (member,) = cluster.members
         # --bootstrap-from raises the revision like this, to the time in microseconds.
         restore(member, folder / "tree.db", *(("--bump-revision=1800000000000000", "--mark-compacted") if options.ensemble else ()))
         old = log_in(cluster.session(member))

@@ -1,6 +1,6 @@
 """The ZooKeeper tree shares the store with etcd's clients: its keys, its leases and its quota.
 
-    python3 -m e2e zookeeper_store [unittest's arguments]
+python3 -m e2e zookeeper_store [unittest's arguments]
 """
 
 import contextlib
@@ -10,8 +10,7 @@ import grpc
 
 from e2e.support import rpc
 from e2e.support.zookeeper.fixture import ListenerTest
-from e2e.support.zookeeper.wire import (
-    OPEN_ACL, Error, Event, Mode, Op, Wire, acls, buf, create_body, i32, multi_body, read_body, set_body, version_body)
+from e2e.support.zookeeper.wire import OPEN_ACL, Error, Event, Mode, Op, Wire, acls, buf, create_body, i32, multi_body, read_body, set_body, version_body
 
 ALL_KEYS = {"key": b"\0", "range_end": b"\0"}
 
@@ -24,7 +23,7 @@ class SharingTest(ListenerTest):
         self.start()
         wire, etcd = self.session(), self.etcd()
         wire.ok(Op.CREATE, create_body("/a", b"first"))
-        row, = etcd.call("KV.Range", key=b"zk/a").kvs
+        (row,) = etcd.call("KV.Range", key=b"zk/a").kvs
         self.assertEqual((row.value, row.mod_revision), (b"first", wire.stat("/a").mzxid))
 
         requests = queue.SimpleQueue()
@@ -35,7 +34,7 @@ class SharingTest(ListenerTest):
         wire.ok(Op.SET_DATA, set_body("/a", b"second"))
         self.assertEqual([(event.kv.key, event.kv.value) for event in next(responses).events], [(b"zk/a", b"second")])
         wire.ok(Op.DELETE, version_body("/a"))
-        event, = next(responses).events
+        (event,) = next(responses).events
         self.assertEqual((event.type, event.kv.key), (event.DELETE, b"zk/a"))
 
     def test_etcd_clients_cannot_write_the_range(self) -> None:
@@ -44,10 +43,16 @@ class SharingTest(ListenerTest):
         etcd = self.etcd()
         before = etcd.call("KV.Range", **ALL_KEYS)
         outside, inside = ({"request_put": {"key": key}} for key in (b"other", b"zk/a"))
-        for method, fields in (("KV.Put", {"key": b"zk/a"}), ("KV.Put", {"key": b"zk."}), ("KV.Put", {"key": b"zk/\xff"}),
-                               ("KV.DeleteRange", {"key": b"zk.node"}), ("KV.DeleteRange", {"key": b"a", "range_end": b"zk/"}),
-                               ("KV.DeleteRange", ALL_KEYS), ("KV.Txn", {"success": [outside, inside]}),
-                               ("KV.Txn", {"success": [{"request_txn": {"success": [inside]}}]})):
+        for method, fields in (
+            ("KV.Put", {"key": b"zk/a"}),
+            ("KV.Put", {"key": b"zk."}),
+            ("KV.Put", {"key": b"zk/\xff"}),
+            ("KV.DeleteRange", {"key": b"zk.node"}),
+            ("KV.DeleteRange", {"key": b"a", "range_end": b"zk/"}),
+            ("KV.DeleteRange", ALL_KEYS),
+            ("KV.Txn", {"success": [outside, inside]}),
+            ("KV.Txn", {"success": [{"request_txn": {"success": [inside]}}]}),
+        ):
             with self.subTest(method=method, fields=fields), self.assertRaisesRegex(grpc.RpcError, "ZooKeeper tree and are read-only"):
                 etcd.call(method, **fields)
         with self.assertRaisesRegex(grpc.RpcError, "read-only"):
@@ -108,8 +113,7 @@ class SlowTest(ListenerTest):
         self.eventually(lambda: "NOSPACE" in self.ctl("alarm", "list"), "the alarm")
 
         late = self.session()
-        for op, body in ((Op.CREATE, create_body("/small")), (Op.SET_DATA, set_body("/0")),
-                         (Op.SET_ACL, buf("/0") + acls(OPEN_ACL) + i32(-1))):
+        for op, body in ((Op.CREATE, create_body("/small")), (Op.SET_DATA, set_body("/0")), (Op.SET_ACL, buf("/0") + acls(OPEN_ACL) + i32(-1))):
             self.assertEqual(late.call(op, body).err, Error.SYSTEM, op)
         self.assertEqual(late.ok(Op.MULTI, multi_body((Op.CREATE, create_body("/small")))).part(), (-1, False, Error.SYSTEM))
         self.assertEqual(late.ok(Op.GET_DATA, read_body("/0")).buffer(), bytes(20_000))

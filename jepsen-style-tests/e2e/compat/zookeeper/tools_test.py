@@ -1,6 +1,6 @@
 """What `doctor`, `status`, `usage`, the health checks and the console's calls report about ZooKeeper's listener and tree.
 
-    python3 -m e2e zookeeper_tools [unittest's arguments]
+python3 -m e2e zookeeper_tools [unittest's arguments]
 """
 
 import base64
@@ -108,8 +108,8 @@ class ToolsTest(ListenerTest):
         self.assertEqual((first["count"], second.get("next_id")), ("2", None))
         listed = {int(each["id"]): list(map(decoded, each.get("ephemerals", []))) for each in first["sessions"] + second["sessions"]}
         self.assertEqual(listed, {owner.session: paths[:3], idle.session: []})
-        head, = self.call("zookeeper/sessions", id=str(owner.session), limit=4)["sessions"]
-        tail, = self.call("zookeeper/sessions", id=str(owner.session), from_path=head["next_path"])["sessions"]
+        (head,) = self.call("zookeeper/sessions", id=str(owner.session), limit=4)["sessions"]
+        (tail,) = self.call("zookeeper/sessions", id=str(owner.session), from_path=head["next_path"])["sessions"]
         self.assertEqual(list(map(decoded, head["ephemerals"] + tail["ephemerals"])), paths)
         owner.end()
         self.assertNotIn("sessions", self.call("zookeeper/sessions", id=str(owner.session)))
@@ -117,8 +117,13 @@ class ToolsTest(ListenerTest):
     def test_roles_limit_the_nodes_that_a_user_sees(self) -> None:
         self.start("--bcrypt-cost=4")
         self.session().pipeline((Op.CREATE, create_body(path, "data")) for path in ("/a", "/a/b", "/c", "/c/d"))
-        for command in ("role add eve", "role grant-permission eve read zk/a/ --prefix", "role grant-permission eve read zk/c",
-                        "user add eve:secret", "user grant-role eve eve"):
+        for command in (
+            "role add eve",
+            "role grant-permission eve read zk/a/ --prefix",
+            "role grant-permission eve read zk/c",
+            "user add eve:secret",
+            "user grant-role eve eve",
+        ):
             self.ctl(*command.split())
         self.enable_authentication()
         token = self.call("auth/authenticate", name="eve", password="secret")["token"]

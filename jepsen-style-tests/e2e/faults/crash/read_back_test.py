@@ -21,7 +21,7 @@ class ReadBackTest(unittest.TestCase):
         cluster = self.enterContext(Cluster(Binary.of(SERVER), 1))
         self.test = self.enterContext(contextlib.closing(TamperedTest(cluster, f"{BIN}/conclave-crash-load", ("200",))))
         self.member = self.enterContext(rpc.Connection(cluster.endpoints[0]))
-        self.pair, = self.member.call("KV.Range", key=self.test.acknowledged_key()).kvs
+        (self.pair,) = self.member.call("KV.Range", key=self.test.acknowledged_key()).kvs
 
     def expect_read_back(self, passes):
         trial = mock.Mock()

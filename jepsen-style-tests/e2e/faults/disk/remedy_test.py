@@ -33,6 +33,7 @@ class RemedyTest(unittest.TestCase):
         def use_volume(member):
             if member.name == "m0":
                 member.data_dir = self.volume.directory + "/data"
+
         self.member = self.enterContext(kind(Binary.of(SERVER), 1, flags=FLAGS, prepare=use_volume)).members[0]
         self.call = self.enterContext(rpc.Connection(self.member.client_address, self.member.client_tls)).call_until_served
 

@@ -62,8 +62,14 @@ class CheckerTest(unittest.TestCase):
             self.assertEqual(problems(new=[*NEW, "stops 3 9000000", f"holds {token} 9500000 1000"]), {RISING: "FAIL"})
 
     def test_a_fault_counts_only_with_its_effect(self):
-        for change in ({"language": "Python"}, {"during": (6.5, 8)}, {"during": (3, 4)}, {"old": BEFORE_PAUSE}, {"fault": "kill-service"},
-                       {"fault": "pause-proxy", "during": (3, 4)}):
+        for change in (
+            {"language": "Python"},
+            {"during": (6.5, 8)},
+            {"during": (3, 4)},
+            {"old": BEFORE_PAUSE},
+            {"fault": "kill-service"},
+            {"fault": "pause-proxy", "during": (3, 4)},
+        ):
             with self.subTest(**change):
                 self.assertEqual(problems(**change), {COVERED: "UNKNOWN"})
 

@@ -28,8 +28,12 @@ def signalled(pid: int, number: int) -> Iterator[None]:
     descriptor = os.pidfd_open(pid)
     try:
         signal.pidfd_send_signal(descriptor, number)
-        wait_until(lambda: is_paused(pid) if number == signal.SIGSTOP else bool(select.select([descriptor], [], [], 0)[0]), HANG_LIMIT_S,
-                   f"signal {number} to reach process {pid}", every_s=0.001)
+        wait_until(
+            lambda: is_paused(pid) if number == signal.SIGSTOP else bool(select.select([descriptor], [], [], 0)[0]),
+            HANG_LIMIT_S,
+            f"signal {number} to reach process {pid}",
+            every_s=0.001,
+        )
         yield
     finally:
         with contextlib.suppress(ProcessLookupError):

@@ -88,6 +88,7 @@ class Election:
         def is_settled() -> bool:
             queue = self._queue()
             return sorted(place.language for place in queue) == sorted(LANGUAGES) and self._works(queue[0], since_s)
+
         self._wait_for(is_settled, "all candidates to campaign, and one to write")
         return self._queue()[0]
 
@@ -100,8 +101,7 @@ class Election:
             if kind.ttls:
                 self._trial.wait(kind.ttls * self._trial.options.ttl)
             else:
-                self._wait_for(lambda: any(first != leader and self._works(first, from_s) for first in self._queue()[:1]),
-                               f"another leader after {text}")
+                self._wait_for(lambda: any(first != leader and self._works(first, from_s) for first in self._queue()[:1]), f"another leader after {text}")
             self._injections.append(Injection(name, leader.token, from_s, self._clock()))
         self._trial.happened_to([leader.language], name, text, began, time.monotonic())
         if kind.watcher == signal.SIGKILL and kind.service != signal.SIGKILL and leader.language == "C++":
@@ -135,18 +135,24 @@ class Election:
             member.wait_healthy()
 
     def _step_down(self) -> None:
-        done = subprocess.run([self._candidates.ctl, "elect", "--step-down", ELECTION, f"--command-timeout={HANG_LIMIT_S}s"],
-                              env=os.environ | self._environment, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False,
-                              timeout=2 * HANG_LIMIT_S)
+        done = subprocess.run(
+            [self._candidates.ctl, "elect", "--step-down", ELECTION, f"--command-timeout={HANG_LIMIT_S}s"],
+            env=os.environ | self._environment,
+            stdin=subprocess.DEVNULL,
+            capture_output=True,
+            text=True,
+            check=False,
+            timeout=2 * HANG_LIMIT_S,
+        )
         assert done.returncode == 0, f"elect --step-down exited with status {done.returncode}: {done.stderr}"
 
     def _works(self, place: Place, since_s: float) -> bool:
         """Returns true if, since then, the candidate has written and found so much time left that it is not about to stop."""
         recent = History()
-        recent.add_process(place.language, (text for at_s, text in self._running[place.language].program.lines[-4:] if at_s > since_s),
-                           self._origin_s)
-        return (any(attempt.acknowledged for attempt in recent.attempts)
-                and any(term.token == place.token and term.to_s > self._clock() + self._trial.options.ttl / 2 for term in recent.terms))
+        recent.add_process(place.language, (text for at_s, text in self._running[place.language].program.lines[-4:] if at_s > since_s), self._origin_s)
+        return any(attempt.acknowledged for attempt in recent.attempts) and any(
+            term.token == place.token and term.to_s > self._clock() + self._trial.options.ttl / 2 for term in recent.terms
+        )
 
     def _wait_for(self, condition: Callable[[], bool], what: str) -> None:
         def poll() -> bool:
@@ -155,6 +161,7 @@ class Election:
             if self._trial.options.wrong_watcher:
                 self._revoke_paused()
             return condition()
+
         wait_until(poll, HANG_LIMIT_S, what)
 
     def _revoke_paused(self) -> None:
@@ -198,8 +205,10 @@ def inject_all(trial: Trial, election: Election, cases: list[Case]) -> None:
 def run(trial: Trial) -> None:
     remove_stale_variables(identities=True)
     cases = list(itertools.product(trial.options.fault or KINDS, trial.options.language or LANGUAGES))
-    with (contextlib.closing(Proxy(trial.program(RELAY))) as proxy,
-          trial.watched(ProductionCluster(trial.server, keep=trial.keep, flags=("--bcrypt-cost=4",), prepare=proxy.add, links=True)) as cluster):
+    with (
+        contextlib.closing(Proxy(trial.program(RELAY))) as proxy,
+        trial.watched(ProductionCluster(trial.server, keep=trial.keep, flags=("--bcrypt-cost=4",), prepare=proxy.add, links=True)) as cluster,
+    ):
         environment = add_user(cluster)
         with Witness(cluster.endpoints, [Keys(PREFIX, is_prefix=True)], trial.clock) as witness:
             with contextlib.closing(Election(trial, cluster, proxy, witness, environment)) as election:

@@ -12,8 +12,20 @@ from e2e.support.election.checker import EXCLUSIVE
 
 def main() -> None:
     with tempfile.NamedTemporaryFile(suffix=".json") as result:
-        done = subprocess.run([settings.CHAOS, "run", "--scenario=election", f"--server={settings.SERVER}", "--seed=1", "--ttl=10",
-                               "--fault=pause-service", "--wrong-watcher", f"--result={result.name}"], check=False)
+        done = subprocess.run(
+            [
+                settings.CHAOS,
+                "run",
+                "--scenario=election",
+                f"--server={settings.SERVER}",
+                "--seed=1",
+                "--ttl=10",
+                "--fault=pause-service",
+                "--wrong-watcher",
+                f"--result={result.name}",
+            ],
+            check=False,
+        )
         assert done.returncode == VIOLATED, f"conclave-chaos exited with status {done.returncode}"
         failed = {check["name"]: check for check in json.load(result)["properties"] if check["verdict"] != "PASS"}
     assert list(failed) == [EXCLUSIVE], f"these checks did not pass: {list(failed)}"

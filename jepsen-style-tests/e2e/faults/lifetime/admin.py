@@ -40,8 +40,7 @@ class Done:
 
 def ctl_environment(fleet: Fleet, user: str) -> dict[str, str]:
     """Returns the variables with which a program connects as the user, through the links that faults reach."""
-    return tool_environment() | fleet.environment_of(user) | {
-        "XDG_CONFIG_HOME": fleet.directory, "ETCDCTL_COMMAND_TIMEOUT": "5s", "ETCDCTL_DIAL_TIMEOUT": "3s"}
+    return tool_environment() | fleet.environment_of(user) | {"XDG_CONFIG_HOME": fleet.directory, "ETCDCTL_COMMAND_TIMEOUT": "5s", "ETCDCTL_DIAL_TIMEOUT": "3s"}
 
 
 class Admin:
@@ -113,6 +112,7 @@ class Admin:
             nonlocal last
             last = self.run(*words, via=via)
             return until(last)
+
         self.until(attempt, lambda: f"conclavectl {' '.join(words)}, which last exited with status {last.status}: {last.problems()}", ASK_EVERY_S)
         return last
 
@@ -120,9 +120,15 @@ class Admin:
 
     def expect_finding(self, check: str, machine: Machine | None = None) -> None:
         """Blocks until this check of doctor reports a fault, about this machine. A miss is recorded, and the run goes on."""
+
         def names_it(done: Done) -> bool:
-            return any(finding["severity"] in ("warning", "critical") and (machine is None or machine.node_name in f"{finding['member']} {finding['text']}")
-                       for one in done.json().get("checks", ()) if one["name"] == check for finding in one["findings"])
+            return any(
+                finding["severity"] in ("warning", "critical") and (machine is None or machine.node_name in f"{finding['member']} {finding['text']}")
+                for one in done.json().get("checks", ())
+                if one["name"] == check
+                for finding in one["findings"]
+            )
+
         self.findings_expected += 1
         try:
             self.repeat("doctor", "-w", "json", until=names_it)
@@ -157,8 +163,10 @@ class Admin:
     def wait_ready(self, *machines: Machine) -> None:
         """Blocks until each machine votes, or serves as a replica."""
         for machine in machines:
-            self.until(lambda one=machine: one.is_healthy(1),
-                       lambda one=machine: f"{one.name} to pass /readyz, which says {one.request('/readyz')}; its log ends with\n{one.log_tail()[-1500:]}")
+            self.until(
+                lambda one=machine: one.is_healthy(1),
+                lambda one=machine: f"{one.name} to pass /readyz, which says {one.request('/readyz')}; its log ends with\n{one.log_tail()[-1500:]}",
+            )
 
     def restart(self, machine: Machine) -> None:
         self.stop(machine)
@@ -174,5 +182,11 @@ class Admin:
         wanted = {machine.node_name: ("voter", [machine.peer_url]) for machine in self.fleet.voters}
         wanted[self.fleet.replica.node_name] = ("replica", [self.fleet.replica.peer_url])
         self.wait_ready(*self.fleet.voters, self.fleet.replica)
-        self.repeat("cluster", "status", "-w", "json", via=self.fleet.voters,
-                    until=lambda done: wanted == {node["name"]: (node["role"], node["peer_urls"]) for node in done.json().get("nodes", ())})
+        self.repeat(
+            "cluster",
+            "status",
+            "-w",
+            "json",
+            via=self.fleet.voters,
+            until=lambda done: wanted == {node["name"]: (node["role"], node["peer_urls"]) for node in done.json().get("nodes", ())},
+        )

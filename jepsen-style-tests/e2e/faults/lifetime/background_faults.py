@@ -14,8 +14,30 @@ from chaos.trial import Trial
 from e2e.faults.lifetime.machines import Fleet, Machine
 
 # Kills count several times, because they are the most common fault. Clients are never killed, because they must last the whole run.
-DRAWN = ("kill", "kill", "kill", "pause", "partition", "partition", "cut", "delay", "slow", "lose", "cut-clients", "delay-clients", "reset",
-         "lose-answers", "slow-disk", "fail-disk", "power-loss", "power-loss", "clock", "pause-program", "cut-program", "disconnect-program")
+DRAWN = (
+    "kill",
+    "kill",
+    "kill",
+    "pause",
+    "partition",
+    "partition",
+    "cut",
+    "delay",
+    "slow",
+    "lose",
+    "cut-clients",
+    "delay-clients",
+    "reset",
+    "lose-answers",
+    "slow-disk",
+    "fail-disk",
+    "power-loss",
+    "power-loss",
+    "clock",
+    "pause-program",
+    "cut-program",
+    "disconnect-program",
+)
 FAULTS_PER_STEP = 4
 FIRST_AFTER_S = (0.0, 2.0)
 LASTS_S = (1.0, 5.0)
@@ -101,8 +123,7 @@ class BackgroundFaults:
         if (fault := self._in_force) is not None:
             if fault.kind.hits == "program" and fault.kind.end is not None:
                 fault.kind.end(fault.hit)
-            self._trial.happened_to([target.name for target in fault.hit.targets], fault.kind.name, fault.kind.tells(fault.hit),
-                                    fault.from_s, time.monotonic())
+            self._trial.happened_to([target.name for target in fault.hit.targets], fault.kind.name, fault.kind.tells(fault.hit), fault.from_s, time.monotonic())
         for machine in self._fleet.switched_on():
             if not machine.is_running():
                 self.note_crash(machine)

@@ -91,9 +91,11 @@ def check_queue(added: Sequence[Operation], seen: set[str], taken: Sequence[Oper
 
 def check_growth(samples: Sequence[tuple[float, float]], span: Interval, left_out: Sequence[Interval], unit: str) -> Outcome:
     """Compares the median of the last quarter of the span with that of the second."""
+
     def quarter(number: int) -> list[float]:
         from_s, to_s = (span[0] + (span[1] - span[0]) * edge / 4 for edge in (number - 1, number))
         return [value for at_s, value in samples if from_s <= at_s < to_s and not any(begin <= at_s <= end for begin, end in left_out)]
+
     second, last = quarter(2), quarter(4)
     if min(len(second), len(last)) < SAMPLES_MIN:
         return Outcome("UNKNOWN", f"a quarter of the run has fewer than {SAMPLES_MIN} samples", 0, "samples")

@@ -39,8 +39,15 @@ class Life(contextlib.ExitStack):
         self._unsettled: list[Line] = []
         self._add_user()
         self.ledger, self.archive, self.workloads = Ledger(self.admin), Archive(self.admin), Workloads(self.admin)
-        self._users: list[User] = [self.ledger, Elections(self.admin), Rollouts(self.admin), Mirror(self.admin), ZooKeeperClients(self.admin),
-                                   self.archive, self.workloads]
+        self._users: list[User] = [
+            self.ledger,
+            Elections(self.admin),
+            Rollouts(self.admin),
+            Mirror(self.admin),
+            ZooKeeperClients(self.admin),
+            self.archive,
+            self.workloads,
+        ]
         self._began_s = trial.clock()
 
     def start(self) -> None:
@@ -118,7 +125,11 @@ class Life(contextlib.ExitStack):
 
     def _add_user(self) -> None:
         self.fleet.issue_certificate(USER)
-        for words in (("role", "add", USER), ("user", "add", USER, "--no-password"), ("user", "grant-role", USER, USER),
-                      *(("role", "grant-permission", USER, "readwrite", prefix, "--prefix") for prefix in PREFIXES),
-                      ("config", "grant", CONFIG, f"--reader={USER}", f"--writer={USER}")):
+        for words in (
+            ("role", "add", USER),
+            ("user", "add", USER, "--no-password"),
+            ("user", "grant-role", USER, USER),
+            *(("role", "grant-permission", USER, "readwrite", prefix, "--prefix") for prefix in PREFIXES),
+            ("config", "grant", CONFIG, f"--reader={USER}", f"--writer={USER}"),
+        ):
             self.admin.repeat(*words, until=lambda done: done.status == 0 or "already exists" in done.output)

@@ -71,10 +71,12 @@ class Resources:
             first, end = (bisect.bisect(counts, at_s, key=lambda count: count[0]) for at_s in (before.at_s, sample.at_s))
             if done := sum(count for _, count in counts[first:end]):
                 cpu.append((sample.at_s, sample.cpu_s * 1e6 / done))
-        series = [("memory", "MiB", [(one.at_s, one.memory_mib) for one in self._samples]),
-                  ("disk", "MiB", [(one.at_s, one.disk_mib) for one in self._samples]),
-                  ("open files", "files", [(one.at_s, float(one.open_files)) for one in self._samples]),
-                  ("CPU per operation", "µs", cpu)]
+        series = [
+            ("memory", "MiB", [(one.at_s, one.memory_mib) for one in self._samples]),
+            ("disk", "MiB", [(one.at_s, one.disk_mib) for one in self._samples]),
+            ("open files", "files", [(one.at_s, float(one.open_files)) for one in self._samples]),
+            ("CPU per operation", "µs", cpu),
+        ]
         for name, unit, samples in series:
             trial.measured(name, unit, samples)
             if span[1] - span[0] >= JUDGED_FROM_S:

@@ -20,8 +20,7 @@ def add_options(parser: argparse.ArgumentParser) -> None:
 
 def main(options: argparse.Namespace) -> None:
     with tempfile.TemporaryDirectory(prefix="conclave-sanitizer-") as folder:
-        environment = os.environ | {name: f"{os.environ.get(name, '')}:log_path={folder}/report"
-                                    for name in ("ASAN_OPTIONS", "UBSAN_OPTIONS", "TSAN_OPTIONS")}
+        environment = os.environ | {name: f"{os.environ.get(name, '')}:log_path={folder}/report" for name in ("ASAN_OPTIONS", "UBSAN_OPTIONS", "TSAN_OPTIONS")}
         command = [CHAOS, "run", "--server", SERVER, "--scenario", "lifetime", "--seed", "1", "--steps", options.steps]
         status = subprocess.run(command, env=environment, check=False).returncode
         reports = [path.read_text(errors="replace") for path in sorted(pathlib.Path(folder).iterdir())]

@@ -1,8 +1,8 @@
 """One production cluster lives through everything that operators do, under all its users and the usual faults.
 
-    conclave-chaos run --scenario lifetime --time 10m --report lifetime.html
-    conclave-chaos run --scenario lifetime --upgrade-from 0a9ce963
-    conclave-chaos run --scenario lifetime --steps replace,rotate,restore
+conclave-chaos run --scenario lifetime --time 10m --report lifetime.html
+conclave-chaos run --scenario lifetime --upgrade-from 0a9ce963
+conclave-chaos run --scenario lifetime --steps replace,rotate,restore
 """
 
 import argparse
@@ -36,8 +36,11 @@ def options(parser: argparse.ArgumentParser) -> None:
     length = parser.add_mutually_exclusive_group()
     length.add_argument("--time", default="10m", help="repeat the steps in new orders for this long, and take each at least once (default: 10m)")
     length.add_argument("--steps", type=_step_names, help=f"take only these steps, in this order: {', '.join(STEPS)}")
-    parser.add_argument("--upgrade-from", metavar="RELEASE|PATH",
-                        help="start on this release (a commit, or latest), which is built from the git history, or on this server with its tools beside it")
+    parser.add_argument(
+        "--upgrade-from",
+        metavar="RELEASE|PATH",
+        help="start on this release (a commit, or latest), which is built from the git history, or on this server with its tools beside it",
+    )
     parser.add_argument("--rate", type=int, default=200, help="operations per second of the workloads (default: 200)")
 
 

@@ -35,6 +35,7 @@ def _fail(life: Life, machine: Machine) -> None:
 
 # ---- Machines ----
 
+
 def wipe(life: Life) -> None:
     """A member loses its disk, and returns empty."""
     machine = _any_member(life)
@@ -85,6 +86,7 @@ def clone(life: Life) -> None:
         status, reason = copy.request("/readyz")
         assert status != 200, f"a copy of {original.node_name} serves clients beside the original"
         return "is a copy of member" in reason
+
     admin.until(waits_as_copy, f"{copy.name} to find out that it is a copy")
     admin.expect_finding("members", copy)
     admin.stop(copy)
@@ -123,6 +125,7 @@ def upgrade(life: Life) -> None:
 
 
 # ---- Certificates ----
+
 
 def _update_members(life: Life, expects_finding: bool) -> None:
     """Copies the members' folder to all machines. doctor must report the last member until it has the files too."""
@@ -167,6 +170,7 @@ def _is_rejected(done: Done) -> bool:
 
 # ---- Disks ----
 
+
 def fill_disk(life: Life) -> None:
     """Another program fills a voter's disk, and is removed."""
     admin, machine, began_s = life.admin, life.dice.pick(life.fleet.voters), life.trial.clock()
@@ -196,14 +200,17 @@ def damage(life: Life) -> None:
     assert damaged, f"no file of {machine.name} holds {key}"
     admin.start(machine)
     life.ledger.read_through(machine.client_address)
-    admin.until(lambda: re.search(r"^conclave_scrub_passes_total [1-9]", machine.request("/metrics")[1], re.MULTILINE),
-                "the scrubber, which finds the copy in the history")
+    admin.until(
+        lambda: re.search(r"^conclave_scrub_passes_total [1-9]", machine.request("/metrics")[1], re.MULTILINE),
+        "the scrubber, which finds the copy in the history",
+    )
     admin.expect_finding("files", machine)
     life.resume_faults()
     admin.restart(machine)  # doctor's remedy
 
 
 # ---- Disasters ----
+
 
 def _wait_for_old_leases(life: Life) -> None:
     """Lets the locks of the old cluster run out, as the manual asks before the start of a new one."""
@@ -304,4 +311,5 @@ def restore(life: Life) -> None:
 
 
 STEPS: dict[str, Callable[[Life], None]] = {
-    step.__name__.replace("_", "-"): step for step in (wipe, replace, renumber, clone, resize, rotate, revoke, fill_disk, damage, recover, restore)}
+    step.__name__.replace("_", "-"): step for step in (wipe, replace, renumber, clone, resize, rotate, revoke, fill_disk, damage, recover, restore)
+}

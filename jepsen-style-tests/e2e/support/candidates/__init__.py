@@ -28,10 +28,13 @@ class Candidates:
 
     def __init__(self, find: Callable[[str], str], directory: str):
         self.ctl = find("conclavectl")
-        self.environment = {"CONCLAVECTL": self.ctl, "PYTHONPATH": str(REPOSITORY / "client/python"),
-                            "PYTHONPYCACHEPREFIX": f"{directory}/pycache", "PYTHONDONTWRITEBYTECODE": ""}
-        self._programs = {"C++": [find("conclave-candidate")], "C": [f"{directory}/candidate"],
-                          "Python": [sys.executable, "-S", str(_FOLDER / "candidate.py")]}
+        self.environment = {
+            "CONCLAVECTL": self.ctl,
+            "PYTHONPATH": str(REPOSITORY / "client/python"),
+            "PYTHONPYCACHEPREFIX": f"{directory}/pycache",
+            "PYTHONDONTWRITEBYTECODE": "",
+        }
+        self._programs = {"C++": [find("conclave-candidate")], "C": [f"{directory}/candidate"], "Python": [sys.executable, "-S", str(_FOLDER / "candidate.py")]}
         subprocess.run(["cc", "-pthread", f"-I{REPOSITORY}", str(_FOLDER / "candidate.c"), "-o", *self._programs["C"]], check=True)
 
     def command(self, language: str, election: str, ttl_s: int, fast: bool = True, work_key: str = "") -> list[str]:

@@ -35,8 +35,11 @@ def _fenced(history: History) -> Outcome:
             token, leading = int(write.value.split()[0]), queue[0].token if queue else None
             if token != leading:
                 violations.append((write.at_s, f"revision {write.revision} has token {token}, but the leader's token was {leading}"))
-    violations += [(attempt.called_s, f"a write with token {attempt.token} was acknowledged, but is not in the store")
-                   for attempt in history.attempts if attempt.acknowledged and attempt.value not in stored]
+    violations += [
+        (attempt.called_s, f"a write with token {attempt.token} was acknowledged, but is not in the store")
+        for attempt in history.attempts
+        if attempt.acknowledged and attempt.value not in stored
+    ]
     return _outcome(violations, len(stored), "writes")
 
 
@@ -61,8 +64,12 @@ def _took_effect(history: History, fault: Injection, term: Term) -> bool:
 
 
 def _covered(history: History, cases: Sequence[Case]) -> Outcome:
-    hit = {(fault.kind, term.language) for fault in history.injections for term in history.terms
-           if term.token == fault.token and _took_effect(history, fault, term)}
+    hit = {
+        (fault.kind, term.language)
+        for fault in history.injections
+        for term in history.terms
+        if term.token == fault.token and _took_effect(history, fault, term)
+    }
     missing = [f"{language} had no {kind} in which {KINDS[kind].effect.value}" for kind, language in cases if (kind, language) not in hit]
     return Outcome("UNKNOWN" if missing else "PASS", "\n".join(missing), len(cases) - len(missing), "cases")
 

@@ -80,6 +80,7 @@ class ListeningCluster(Cluster):
 
     def session(self, member: Member, **handshake_fields: Any) -> Wire:
         """Opens or resumes a session, and retries while the member rejects the connection. Raises TimeoutError."""
+
         def answered() -> Wire | None:
             if not member.is_running():
                 raise member.failure(f"exited with status {member.exit_status}")
@@ -91,6 +92,7 @@ class ListeningCluster(Cluster):
                 wire.drop()
                 return None
             return wire
+
         return wait_until(answered, HANG_LIMIT_S, f"{member.name} to answer a ZooKeeper handshake")
 
     def resume(self, wire: Wire, member: Member) -> Wire:

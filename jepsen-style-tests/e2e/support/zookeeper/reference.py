@@ -1,7 +1,7 @@
 """An Apache ZooKeeper server on loopback, as the reference for Conclave's behaviour. It needs Java.
 
-    with Reference(debian_class_path()) as zookeeper:    # or maven_class_path()
-        wire = Wire(zookeeper.address)
+with Reference(debian_class_path()) as zookeeper:    # or maven_class_path()
+    wire = Wire(zookeeper.address)
 """
 
 import contextlib
@@ -25,8 +25,14 @@ DEBIAN_JARS = ("/usr/share/java/zookeeper.jar", "/usr/share/java/slf4j-simple.ja
 JAVA = ("java", "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn")
 # TTL nodes and the limits of the session timeout are as in Conclave. No test cuts the reference's power, so it need not sync.
 PROPERTIES = {"zookeeper.extendedTypesEnabled": "true", "zookeeper.forceSync": "no"}
-SETTINGS = {"tickTime": 1000, "maxSessionTimeout": LONG_TIMEOUT_MS, "maxClientCnxns": 0, "clientPortAddress": HOST,
-            "admin.enableServer": "false", "4lw.commands.whitelist": "*"}
+SETTINGS = {
+    "tickTime": 1000,
+    "maxSessionTimeout": LONG_TIMEOUT_MS,
+    "maxClientCnxns": 0,
+    "clientPortAddress": HOST,
+    "admin.enableServer": "false",
+    "4lw.commands.whitelist": "*",
+}
 
 
 def debian_class_path() -> str:
@@ -66,8 +72,7 @@ class Reference:
     default_settings: Mapping[str, object] = SETTINGS
     start_limit_s: float = HANG_LIMIT_S
 
-    def __init__(self, class_path: str, properties: Mapping[str, object] | None = None, settings: Mapping[str, object] | None = None,
-                 myid: int = 0):
+    def __init__(self, class_path: str, properties: Mapping[str, object] | None = None, settings: Mapping[str, object] | None = None, myid: int = 0):
         self._class_path = class_path
         self._properties = {**self.default_properties, **(properties or {})}
         self._settings = {**self.default_settings, **(settings or {})}
@@ -79,7 +84,7 @@ class Reference:
             self.directory = pathlib.Path(tempfile.mkdtemp(prefix="conclave-test-zookeeper-"))
             cleanups.callback(Guard(str(self.directory)).close)
             cleanups.callback(shutil.rmtree, self.directory, ignore_errors=True)
-            port, = reserve_ports(1)
+            (port,) = reserve_ports(1)
             cleanups.callback(port.release)
             cleanups.callback(self.kill)
             self.address = (HOST, port.number)
@@ -102,11 +107,18 @@ class Reference:
         settings = self._settings | {"dataDir": self.data_dir, "clientPort": self.address[1]}
         configuration = self.directory / "zoo.cfg"
         configuration.write_text("".join(f"{name}={value}\n" for name, value in settings.items()))
-        command = [*self.java, *(f"-D{name}={value}" for name, value in self._properties.items()), "-cp", self._class_path,
-                   "org.apache.zookeeper.server." + ("quorum.QuorumPeerMain" if self._myid else "ZooKeeperServerMain"), str(configuration)]
+        command = [
+            *self.java,
+            *(f"-D{name}={value}" for name, value in self._properties.items()),
+            "-cp",
+            self._class_path,
+            "org.apache.zookeeper.server." + ("quorum.QuorumPeerMain" if self._myid else "ZooKeeperServerMain"),
+            str(configuration),
+        ]
         with open(self.directory / "log", "ab") as log:
-            self._process = subprocess.Popen(["setpriv", "--pdeathsig", "KILL", "--", *command], stdin=subprocess.DEVNULL, stdout=log,
-                                             stderr=log, start_new_session=True)
+            self._process = subprocess.Popen(
+                ["setpriv", "--pdeathsig", "KILL", "--", *command], stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True
+            )
         self.pid = self._process.pid
         if not self._myid:
             self.wait_serving()

@@ -116,8 +116,7 @@ def auth_body(scheme: Text, credentials: Text) -> bytes:
     return i32(0) + buf(scheme) + buf(credentials)
 
 
-def handshake(timeout_ms: int = LONG_TIMEOUT_MS, session: int = 0, password: bytes = bytes(16), zxid: int = 0,
-              tail: bytes = b"\0") -> bytes:
+def handshake(timeout_ms: int = LONG_TIMEOUT_MS, session: int = 0, password: bytes = bytes(16), zxid: int = 0, tail: bytes = b"\0") -> bytes:
     """Returns the first frame of a connection. `tail` is the optional read-only byte."""
     return buf(struct.pack(">iqiq", 0, zxid, timeout_ms, session) + buf(password) + tail)
 
@@ -135,7 +134,7 @@ class Reader:
 
     def take(self, layout: str) -> tuple[Any, ...]:
         values = struct.unpack_from(layout, self.rest)
-        self.rest = self.rest[struct.calcsize(layout):]
+        self.rest = self.rest[struct.calcsize(layout) :]
         return values
 
     def i32(self) -> int:
@@ -232,8 +231,7 @@ class Wire:
 
     def resume(self, address: Address | None = None) -> "Wire":
         """Returns a new connection for this session, by default to the same server."""
-        return Wire(address or self.address, self.tls, timeout_ms=self.timeout_ms, session=self.session, password=self.password,
-                    zxid=self.zxid)
+        return Wire(address or self.address, self.tls, timeout_ms=self.timeout_ms, session=self.session, password=self.password, zxid=self.zxid)
 
     def _exactly(self, size: int) -> bytes | None:
         data = bytearray()
@@ -306,16 +304,20 @@ class Wire:
 
     def digest_md5(self, user: str, password: str) -> tuple[Reply, bytes]:
         """Authenticates by SASL (RFC 2831). Returns the last reply, and the token that it must hold on success."""
+
         def md5(data: bytes) -> str:
             return hashlib.md5(data).hexdigest()
 
         def proof(method: str) -> str:
             return md5(f"{secret}:{nonce}:00000001:mine:auth:{md5(f'{method}:{uri}'.encode())}".encode())
+
         challenge = dict(re.findall(r'(\w+)="([^"]*)"', self.ok(Op.SASL, buf(b"")).string()))
         nonce, realm, uri = challenge["nonce"], challenge["realm"], "zookeeper/zk-sasl-md5"
         secret = md5(hashlib.md5(f"{user}:{realm}:{password}".encode()).digest() + f":{nonce}:mine".encode())
-        response = (f'charset=utf-8,username="{user}",realm="{realm}",nonce="{nonce}",nc=00000001,cnonce="mine",'
-                    f'digest-uri="{uri}",response={proof("AUTHENTICATE")},qop=auth')
+        response = (
+            f'charset=utf-8,username="{user}",realm="{realm}",nonce="{nonce}",nc=00000001,cnonce="mine",'
+            f'digest-uri="{uri}",response={proof("AUTHENTICATE")},qop=auth'
+        )
         return self.call(Op.SASL, buf(response)), f"rspauth={proof('')}".encode()
 
     def is_closed_next(self) -> bool:

@@ -1,6 +1,6 @@
 """Each etcd service of the gallery fails under faults that aim at its mistake, and its corrected twin passes under the same faults.
 
-    python3 -m e2e chaos_gallery [-k unfenced_write]
+python3 -m e2e chaos_gallery [-k unfenced_write]
 """
 
 import json
@@ -31,9 +31,25 @@ class GalleryTest(unittest.TestCase):
         # An overloaded machine excuses a short outage, so the broken service runs until its violation is certain.
         for fixed, (verdict, length) in enumerate((("FAIL", {"seconds": HANG_LIMIT_S}), ("PASS", {}))):
             with self.subTest(fixed=fixed), tempfile.TemporaryDirectory() as folder:
-                done = subprocess.run([CHAOS, "run", f"--scenario={scenario}", f"--server={SERVER}", "--members=1", f"--env=FIXED={fixed}",
-                                       f"--schedule={json.dumps({'faults': faults} | length)}", "--fail-fast", "--reduce-time=0", "--result=result.json"],
-                                      cwd=folder, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
+                done = subprocess.run(
+                    [
+                        CHAOS,
+                        "run",
+                        f"--scenario={scenario}",
+                        f"--server={SERVER}",
+                        "--members=1",
+                        f"--env=FIXED={fixed}",
+                        f"--schedule={json.dumps({'faults': faults} | length)}",
+                        "--fail-fast",
+                        "--reduce-time=0",
+                        "--result=result.json",
+                    ],
+                    cwd=folder,
+                    stdin=subprocess.DEVNULL,
+                    capture_output=True,
+                    text=True,
+                    check=False,
+                )
                 self.assertEqual(done.returncode, 1 - fixed, done.stdout + done.stderr)
                 properties = json.loads(pathlib.Path(folder, "result.json").read_text())["properties"]
                 self.assertEqual([one["verdict"] for one in properties if one["name"].startswith(check)], [verdict], done.stdout)
@@ -50,8 +66,12 @@ class GalleryTest(unittest.TestCase):
         self.check_pair("lock-without-lease", "the service returns", depose("pause-program"), depose("kill-program", at_s=3))
 
     def test_no_compaction_recovery(self):
-        self.check_pair("no-compaction-recovery", "the cache equals the store",
-                        fault("disconnect-program", "router-1", for_s=4), fault("compact", "leader", at_s=3, for_s=0.5))
+        self.check_pair(
+            "no-compaction-recovery",
+            "the cache equals the store",
+            fault("disconnect-program", "router-1", for_s=4),
+            fault("compact", "leader", at_s=3, for_s=0.5),
+        )
 
     def test_no_transaction(self):
         self.check_pair("no-transaction", "command", *(fault("kill-program", "bank-1", "bank-2", "bank-3", at_s=at_s, for_s=1) for at_s in (1, 4)))

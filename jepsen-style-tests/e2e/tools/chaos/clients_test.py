@@ -32,12 +32,12 @@ def passes_while_leaders_die(server: str, program: str) -> None:
         for verdict in verdicts:
             assert verdict["verdict"] == "PASS" and verdict["checked"] >= CHECKED_MIN, verdict
         assert status == 0, status
-        print("passed with a leader killed:", ", ".join(f"{verdict['workload']} {verdict['checked']}" for verdict in verdicts),
-              flush=True)
+        print("passed with a leader killed:", ", ".join(f"{verdict['workload']} {verdict['checked']}" for verdict in verdicts), flush=True)
 
 
 def finds_a_thief(server: str, program: str) -> None:
     with Cluster(Binary.of(server)) as cluster, rpc.Connection(cluster.endpoints[0]) as connection:
+
         def retired_key() -> bytes:
             """Returns a key that the clients no longer write but read at the end, or nothing if there is none yet."""
             for pair in connection.call("KV.Range", key=b"chaos-", range_end=b"chaos.", keys_only=True).kvs:
@@ -49,7 +49,7 @@ def finds_a_thief(server: str, program: str) -> None:
             stolen = wait_until(retired_key, HANG_LIMIT_S, "the third generation of registers")
             connection.call("KV.Put", key=stolen, value=b"stolen")
             status, lines = clients.finish()
-        verdict, = verdicts_of(lines)
+        (verdict,) = verdicts_of(lines)
         assert status == 1 and verdict["verdict"] == "FAIL", verdict
         assert 1 <= len(verdict["operations"]) <= 20, verdict
         for operation in verdict["operations"]:

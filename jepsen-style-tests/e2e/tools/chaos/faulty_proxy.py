@@ -84,6 +84,7 @@ class FaultyProxy(Proxy):
 
 def _without_writes(txn: Any) -> Any:
     """Returns the transaction with a read in place of each write."""
+
     def replaced(op: Any) -> Any:
         if op.HasField("request_txn"):
             return pb.RequestOp(request_txn=_without_writes(op.request_txn))
@@ -119,6 +120,6 @@ class OneWrongEvent:
                 continue
             self.event = event
             events = list(response.events)
-            events[index:index + 1] = [event, event] if self._doubles else []
+            events[index : index + 1] = [event, event] if self._doubles else []
             return [pb.WatchResponse(header=response.header, watch_id=response.watch_id, events=events)] if events else []
         return [response]

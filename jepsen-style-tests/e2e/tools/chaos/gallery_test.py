@@ -1,6 +1,6 @@
 """Each ZooKeeper service of the gallery fails with the default faults, and its corrected twin passes.
 
-    python3 -m e2e chaos_zookeeper_gallery [--production]
+python3 -m e2e chaos_zookeeper_gallery [--production]
 """
 
 import argparse
@@ -25,11 +25,16 @@ def run(scenario: str, fixed: int, seed: int, more: list[str]) -> tuple[str, str
     """Returns the verdicts of the run and of the scenario's check, and the output."""
     with tempfile.TemporaryDirectory() as folder:
         path = pathlib.Path(folder, "result.json")
-        done = subprocess.run([CHAOS, "run", f"--scenario={scenario}", f"--env=FIXED={fixed}", f"--seed={seed}", "--fail-fast",
-                               f"--result={path}", *more], stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
+        done = subprocess.run(
+            [CHAOS, "run", f"--scenario={scenario}", f"--env=FIXED={fixed}", f"--seed={seed}", "--fail-fast", f"--result={path}", *more],
+            stdin=subprocess.DEVNULL,
+            capture_output=True,
+            text=True,
+            check=False,
+        )
         assert done.returncode in (0, 1, 2), done.stdout + done.stderr
         result = json.loads(path.read_text())
-    check, = (one for one in result["properties"] if one["name"].startswith(CHECKS[scenario]))
+    (check,) = (one for one in result["properties"] if one["name"].startswith(CHECKS[scenario]))
     print(f"{scenario} FIXED={fixed} seed {seed}: {result['verdict']} after {result['seconds']:.0f} s: {check['explanation']}", flush=True)
     return result["verdict"], check["verdict"], done.stderr + done.stdout
 

@@ -1,6 +1,6 @@
 """Tests of the faults between programs and a real member, with gRPC and HTTP clients, with and without TLS.
 
-    python3 -m e2e chaos_link_faults
+python3 -m e2e chaos_link_faults
 """
 
 import base64
@@ -41,6 +41,7 @@ def write_for_ever(protocol: str, port: str, *files: str) -> None:
         from grpc import RpcError
 
         from e2e.support import rpc
+
         connection, failures = rpc.Connection(member.client_address, member.client_tls), (RpcError,)
     for number in itertools.count():
         value = f"{os.getpid()}/{number}"

@@ -1,6 +1,6 @@
 """Tests on real processes that a copy behaves like a machine: its descendants, its start, its peers, its disk and its clock.
 
-    python3 -m e2e chaos_machine
+python3 -m e2e chaos_machine
 """
 
 import argparse
@@ -130,8 +130,10 @@ class ServiceTest(unittest.TestCase):
         self.assertIn("1 leaders were replaced", self.verdict("exactly one")["explanation"])
 
     def test_network_faults_find_a_daemon_and_its_member(self):
-        client = "import socket, sys, time; link = socket.create_connection(sys.argv[1].split(',')[2].split(':')); " \
-                 "link.send(b'GET /version HTTP/1.1\\r\\nHost: a\\r\\n\\r\\n'); print(link.recv(8)); time.sleep(600)"
+        client = (
+            "import socket, sys, time; link = socket.create_connection(sys.argv[1].split(',')[2].split(':')); "
+            "link.send(b'GET /version HTTP/1.1\\r\\nHost: a\\r\\n\\r\\n'); print(link.recv(8)); time.sleep(600)"
+        )
         command = ["sh", "-c", 'setsid -f "$@"; sleep 600', "sh", sys.executable, "-c", client, "{endpoints}"]
         with self.trial.cluster(), self.trial.service({"w": {"command": command, "ready": {"line": "HTTP"}}}):
             for kind, target in (("cut-program", "w"), ("cut-clients", "m0"), ("cut-clients", "used-member")):
@@ -140,8 +142,10 @@ class ServiceTest(unittest.TestCase):
         self.assertEqual(self.reached(), [["w"], [], ["m2"]])
 
     def test_disk_and_clock_faults_count_only_where_they_work(self):
-        programs = {"w": {"command": [sys.executable, "-c", WRITER, "{data-dir}"], "preload": True, "ready": {"line": "offset"}},
-                    "idle": {"command": "sleep 600", "preload": True}}
+        programs = {
+            "w": {"command": [sys.executable, "-c", WRITER, "{data-dir}"], "preload": True, "ready": {"line": "offset"}},
+            "idle": {"command": "sleep 600", "preload": True},
+        }
         with self.trial.cluster(1), self.trial.service(programs) as history:
             with self.trial.fault("power-loss-program", "w", "idle"):
                 pass
@@ -167,8 +171,7 @@ class ServiceTest(unittest.TestCase):
     def test_messages_on_closed_connections_do_not_cross_a_partition(self):
         receive = "import socket; port = socket.create_server(('127.0.0.1', {port:in}))\nwhile True: print(port.accept()[0].recv(99).decode())"
         send = "while sleep 0.05; do now=$(date +%s.%N); echo -n $now >/dev/tcp/${0/:/\\/}; echo sent; done"
-        programs = {"peer": {"command": [sys.executable, "-c", receive], "ready": {"line": "."}},
-                    "w": {"command": ["bash", "-c", send, "{address:in:peer}"]}}
+        programs = {"peer": {"command": [sys.executable, "-c", receive], "ready": {"line": "."}}, "w": {"command": ["bash", "-c", send, "{address:in:peer}"]}}
         with self.trial.cluster(1), self.trial.service(programs) as history, self.trial.fault("partition-program", "w"):
             began = time.time()
             self.wait_for_lines(history, "sent", 10)

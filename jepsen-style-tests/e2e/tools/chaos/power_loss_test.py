@@ -1,6 +1,6 @@
 """Cuts the power of real members: an acknowledged write survives by default, and is lost with --unsafe-no-fsync.
 
-    python3 -m e2e chaos_power_loss
+python3 -m e2e chaos_power_loss
 """
 
 import os
@@ -38,9 +38,14 @@ class PowerLossTest(unittest.TestCase):
         with tempfile.NamedTemporaryFile("w", suffix=".py") as scenario:
             scenario.write(SCENARIO)
             scenario.flush()
-            done = subprocess.run([CHAOS, "run", "--scenario", scenario.name, *arguments],
-                                  stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False,
-                                  env=os.environ | {"PYTHONDONTWRITEBYTECODE": "1"})
+            done = subprocess.run(
+                [CHAOS, "run", "--scenario", scenario.name, *arguments],
+                stdin=subprocess.DEVNULL,
+                capture_output=True,
+                text=True,
+                check=False,
+                env=os.environ | {"PYTHONDONTWRITEBYTECODE": "1"},
+            )
         self.assertEqual(done.returncode, status, done.stdout + done.stderr)
         self.assertRegex(done.stdout, f"{verdict} +the write survives")
 

@@ -101,8 +101,16 @@ class ReportTest(unittest.TestCase):
     def test_draws_a_service(self):
         self.open(report_sample.service())
         self.assertEqual(self.texts(".lane.copy .name"), ["worker-1", "worker-2", "worker-3"])
-        for selector, number in ((".copy .term", 3), (".copy .overlap", 1), (".copy .hit", 2), (".copy .sign", 1), (".moment", 1),
-                                 (".lane.fault .bar", 3), (".rate .area", 1), (".latency, .recovery, .lane.fail", 0)):
+        for selector, number in (
+            (".copy .term", 3),
+            (".copy .overlap", 1),
+            (".copy .hit", 2),
+            (".copy .sign", 1),
+            (".moment", 1),
+            (".lane.fault .bar", 3),
+            (".rate .area", 1),
+            (".latency, .recovery, .lane.fail", 0),
+        ):
             self.assert_seen(selector, number)
         self.assertIn("lease not found22.100 sViolation", self.text("section.violation .log"))
         self.assertIn("worker/count was never written", self.text("section.undecided"))

@@ -1,6 +1,6 @@
 """Saves runs on a real member with --history, and checks that `judge` gives their verdicts again.
 
-    python3 -m e2e chaos_saved_run
+python3 -m e2e chaos_saved_run
 """
 
 import json
@@ -37,8 +37,10 @@ properties:
 def judged_like_the_run(scenario: pathlib.Path, status: int, *options: str) -> dict:
     """Runs the scenario and judges its history. Returns the second result."""
     saved, output = scenario.with_suffix(".saved"), scenario.with_suffix(".json")
-    for words in (["run", "--scenario", scenario, "--seed", "1", "--history", saved, *options],
-                  ["judge", saved, "--result", output, "--report", scenario.with_suffix(".html")]):
+    for words in (
+        ["run", "--scenario", scenario, "--seed", "1", "--history", saved, *options],
+        ["judge", saved, "--result", output, "--report", scenario.with_suffix(".html")],
+    ):
         done = subprocess.run([CHAOS, *words], stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
         assert done.returncode == status, f"{words[0]}: status {done.returncode}\n{done.stdout}{done.stderr}"
         scenario.unlink(missing_ok=True)  # judge must not need it
@@ -50,8 +52,7 @@ def judged_like_the_run(scenario: pathlib.Path, status: int, *options: str) -> d
 
 
 def checked_again(result: dict) -> list[str]:
-    return [one.get("workload") or f"{one['verdict']} {one['name']}"
-            for one in (*result["verdicts"], *result["properties"]) if not one.get("carried_over")]
+    return [one.get("workload") or f"{one['verdict']} {one['name']}" for one in (*result["verdicts"], *result["properties"]) if not one.get("carried_over")]
 
 
 def main() -> None:

@@ -1,6 +1,6 @@
 """Tests of conclave-chaos with TLS and users, on real members.
 
-    python3 -m e2e chaos_security
+python3 -m e2e chaos_security
 """
 
 import json
@@ -31,10 +31,14 @@ ctl put jobs/a 1 && ctl get settings/a && ctl put settings/a 1 | grep 'permissio
 
 def run(*words: str, **variables: str) -> "subprocess.CompletedProcess[str]":
     environment = {name: value for name, value in os.environ.items() if not name.startswith("ETCDCTL_")}
-    return subprocess.run([CHAOS, "run", "--seed", "1", "--rate", "100", "--reduce-time", "0",
-                           "--recovery-max", f"{HANG_LIMIT_S}s", *words],
-                          env=environment | {"PATH": f"{BIN}:{os.environ['PATH']}"} | variables, stdin=subprocess.DEVNULL,
-                          capture_output=True, text=True, check=False)
+    return subprocess.run(
+        [CHAOS, "run", "--seed", "1", "--rate", "100", "--reduce-time", "0", "--recovery-max", f"{HANG_LIMIT_S}s", *words],
+        env=environment | {"PATH": f"{BIN}:{os.environ['PATH']}"} | variables,
+        stdin=subprocess.DEVNULL,
+        capture_output=True,
+        text=True,
+        check=False,
+    )
 
 
 class StartedClusterTest(unittest.TestCase):
@@ -42,9 +46,17 @@ class StartedClusterTest(unittest.TestCase):
         directory = self.enterContext(tempfile.TemporaryDirectory())
         scenario, result = os.path.join(directory, "limited.yaml"), os.path.join(directory, "result.json")
         with open(scenario, "w", encoding="utf-8") as file:
-            json.dump({"programs": {"idle": {"command": ["sleep", "1000"]}}, "properties": [{"command": {"run": ["sh", "-c", LIMITED]}}],
-                       "tls": True, "grants": ["read:settings/", "read:jobs/", "write:jobs/"], "workload": ["register"],
-                       "schedule": {"seconds": 2, "faults": [{"kind": "replace", "at_s": 1, "for_s": 0.5, "members": ["follower1"]}]}}, file)
+            json.dump(
+                {
+                    "programs": {"idle": {"command": ["sleep", "1000"]}},
+                    "properties": [{"command": {"run": ["sh", "-c", LIMITED]}}],
+                    "tls": True,
+                    "grants": ["read:settings/", "read:jobs/", "write:jobs/"],
+                    "workload": ["register"],
+                    "schedule": {"seconds": 2, "faults": [{"kind": "replace", "at_s": 1, "for_s": 0.5, "members": ["follower1"]}]},
+                },
+                file,
+            )
         done = run(CLUSTER_OPTION, "--scenario", scenario, "--user", f"app:{PASSWORD}", "--result", result, ETCDCTL_PASSWORD="unused")
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
         with open(result, encoding="utf-8") as file:
@@ -56,14 +68,18 @@ class StartedClusterTest(unittest.TestCase):
         self.assertIn(("all members hold the same", MEMBERS), [(one["name"], one["checked"]) for one in said["properties"]])
 
     def test_options_that_cannot_apply_are_rejected(self) -> None:
-        for words, error in ((["--cacert", __file__], "are for --endpoints"), (["--grant", "read:a"], "needs --user"),
-                             (["--user", "app", "--grant", "read:a"], "the run has none"), (["--user", "app", "--grant", "a/"], "invalid grant"),
-                             (["--user", "app:" + "x" * 73], "at most 72 bytes"),
-                             (["--production", "--endpoints", "127.0.0.1:1"], "give one of them"),
-                             (["--production", "--flag=--replica"], "cannot pass --replica"),
-                             (["--production", "--upgrade-to", "true"], "choose a later release"),
-                             (["--production", "--workload", "zookeeper"], "do not support TLS"),
-                             (["--production", "--scenario", "failover"], "starts its own clusters")):
+        for words, error in (
+            (["--cacert", __file__], "are for --endpoints"),
+            (["--grant", "read:a"], "needs --user"),
+            (["--user", "app", "--grant", "read:a"], "the run has none"),
+            (["--user", "app", "--grant", "a/"], "invalid grant"),
+            (["--user", "app:" + "x" * 73], "at most 72 bytes"),
+            (["--production", "--endpoints", "127.0.0.1:1"], "give one of them"),
+            (["--production", "--flag=--replica"], "cannot pass --replica"),
+            (["--production", "--upgrade-to", "true"], "choose a later release"),
+            (["--production", "--workload", "zookeeper"], "do not support TLS"),
+            (["--production", "--scenario", "failover"], "starts its own clusters"),
+        ):
             done = run(*words)
             self.assertEqual(done.returncode, TROUBLE, words)
             self.assertIn(error, done.stderr)
@@ -106,8 +122,12 @@ class RunningClusterTest(unittest.TestCase):
         self.assertIn("give --user", run(*self.words, "--certs-dir", folder, "--cer", self.target.environment["ETCDCTL_CERT"]).stderr)
 
     def test_missing_and_wrong_credentials_are_named(self) -> None:
-        for words, error in ((self.files, "give --user"), ([*self.files, "--user", "admin:wrong"], "password is wrong"),
-                             ([*self.files, "--user", "admin"], "no password"), (["--tls"], "check --cacert")):
+        for words, error in (
+            (self.files, "give --user"),
+            ([*self.files, "--user", "admin:wrong"], "password is wrong"),
+            ([*self.files, "--user", "admin"], "no password"),
+            (["--tls"], "check --cacert"),
+        ):
             done = run(*self.words, *words)
             self.assertEqual(done.returncode, TROUBLE, words)
             self.assertIn(error, done.stderr)

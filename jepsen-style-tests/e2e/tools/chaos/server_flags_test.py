@@ -1,6 +1,6 @@
 """Tests `conclave-chaos run --flag` and `flags` in a scenario. power_loss_test.py shows a flag that takes effect.
 
-    python3 -m e2e chaos_server_flags
+python3 -m e2e chaos_server_flags
 """
 
 import os
@@ -13,8 +13,9 @@ from e2e.support.settings import CHAOS
 
 class ServerFlagsTest(unittest.TestCase):
     def _assert_rejected(self, message: str, *arguments: str) -> None:
-        done = subprocess.run([CHAOS, "run", "--members=1", "--faults=none", "--time=1s", *arguments],
-                              stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
+        done = subprocess.run(
+            [CHAOS, "run", "--members=1", "--faults=none", "--time=1s", *arguments], stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False
+        )
         self.assertEqual(done.returncode, 3, done.stderr)
         self.assertIn(message, done.stderr)
 

@@ -1,6 +1,6 @@
 """Tests conclave-chaos with a user's service on real processes: one pair of the gallery, and the record of exits and writes.
 
-    python3 -m e2e chaos_service
+python3 -m e2e chaos_service
 """
 
 import json
@@ -33,9 +33,22 @@ class ServiceTest(unittest.TestCase):
         scenario["properties"][0]["one-leader"]["lease"] = scenario["properties"][1]["recovers"]["within"] = HANG_LIMIT_S
         with open(f"{self.folder}/scenario.yaml", "w", encoding="utf-8") as file:
             yaml.safe_dump(scenario, file)
-        done = subprocess.run([CHAOS, "run", "--scenario=scenario.yaml", "--members=1", f"--env=FIXED={fixed}",
-                               f"--schedule={json.dumps(DEPOSE)}", "--reduce-time=0", "--result=result.json"],
-                              cwd=self.folder, capture_output=True, text=True, check=False)
+        done = subprocess.run(
+            [
+                CHAOS,
+                "run",
+                "--scenario=scenario.yaml",
+                "--members=1",
+                f"--env=FIXED={fixed}",
+                f"--schedule={json.dumps(DEPOSE)}",
+                "--reduce-time=0",
+                "--result=result.json",
+            ],
+            cwd=self.folder,
+            capture_output=True,
+            text=True,
+            check=False,
+        )
         self.assertEqual(done.returncode, 1 - fixed, done.stdout + done.stderr)
         with open(f"{self.folder}/result.json", encoding="utf-8") as file:
             result = json.load(file)
@@ -82,8 +95,10 @@ class ServiceTest(unittest.TestCase):
 
     def test_a_compaction_leaves_a_gap_only_in_keys_that_changed_unseen(self):
         with Cluster(Binary.of(SERVER), links=True) as cluster:
+
             def call(method, **fields):
                 return int(ask_any(cluster.endpoints, method, HANG_LIMIT_S, timeout_s=HANG_LIMIT_S, **fields)["header"]["revision"])
+
             quiet, busy = Keys("quiet"), Keys("busy/", is_prefix=True)
             call("kv/put", key=encoded("quiet"), value=encoded("before"))
             with Witness(cluster.client_endpoints, [quiet, busy, Keys("busy/a")], time.monotonic) as witness:

@@ -22,9 +22,17 @@ from e2e.tools.chaos.faulty_proxy import FaultyProxy, OneWrongEvent
 
 # For each workload: a pattern for the keys whose puts are dropped, and how many. A client that times out does not get the acknowledgement.
 # Rollouts of config are dropped too, because one that starts can keep its operator busy for 20 s.
-DROPPED = {"append": (b"/append/", 20), "bank": (b"/bank/", 20), "config": (b"config(.stage)?/", 20), "election": (b"/fenced/", 2),
-           "lease": (b"/lease/", 5), "lock": (b"/fenced/", 2), "register": (b"/register/", 40), "watch": (b"/watch/", 10),
-           "write-once": (b"/write-once/", 10)}
+DROPPED = {
+    "append": (b"/append/", 20),
+    "bank": (b"/bank/", 20),
+    "config": (b"config(.stage)?/", 20),
+    "election": (b"/fenced/", 2),
+    "lease": (b"/lease/", 5),
+    "lock": (b"/fenced/", 2),
+    "register": (b"/register/", 40),
+    "watch": (b"/watch/", 10),
+    "write-once": (b"/write-once/", 10),
+}
 
 
 @contextlib.contextmanager

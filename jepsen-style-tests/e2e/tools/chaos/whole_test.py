@@ -20,27 +20,51 @@ from e2e.support.settings import CHAOS, EXAMPLES, TIMING
 
 WORKER = path_of("worker")
 DEPOSE = {"kind": "pause-program", "at_s": 0.2, "for_s": 1.0, "members": ["leading-copy"], "past_lease": True}
-TIMED_SCHEDULE = {"seconds": 7.0, "faults": [
-    DEPOSE,
-    {"kind": "kill", "at_s": 2.5, "for_s": 1.0, "members": ["leader"]},
-    {"kind": "partition", "at_s": 5.0, "for_s": 1.0, "members": ["leader"]},
-]}
+TIMED_SCHEDULE = {
+    "seconds": 7.0,
+    "faults": [
+        DEPOSE,
+        {"kind": "kill", "at_s": 2.5, "for_s": 1.0, "members": ["leader"]},
+        {"kind": "partition", "at_s": 5.0, "for_s": 1.0, "members": ["leader"]},
+    ],
+}
 # These faults overlap. A slow heal between them would postpone the second one, perhaps beyond the end of the run.
-SCHEDULE = {"seconds": 4.0, "faults": [
-    DEPOSE,
-    {"kind": "kill", "at_s": 1.0, "for_s": 1.5, "members": ["leader"]},
-    {"kind": "partition", "at_s": 2.4, "for_s": 1.5, "members": ["leader"]},
-]}
-TIMED_CHECKED_MIN = {"linearizability": 500, "all members hold the same": 3, "one leader at a time: worker/done": 20,
-                     "no lost update: worker/done": 20, "the service returns: worker/done": 2, "service returns within 2 s of the last heal": 2}
-CHECKED_MIN = {"linearizability": 1, "all members hold the same": 3, "one leader at a time: worker/done": 1, "no lost update: worker/done": 2,
-               "the service returns: worker/done": 1, f"service returns within {HANG_LIMIT_S} s of the last heal": 1}
+SCHEDULE = {
+    "seconds": 4.0,
+    "faults": [
+        DEPOSE,
+        {"kind": "kill", "at_s": 1.0, "for_s": 1.5, "members": ["leader"]},
+        {"kind": "partition", "at_s": 2.4, "for_s": 1.5, "members": ["leader"]},
+    ],
+}
+TIMED_CHECKED_MIN = {
+    "linearizability": 500,
+    "all members hold the same": 3,
+    "one leader at a time: worker/done": 20,
+    "no lost update: worker/done": 20,
+    "the service returns: worker/done": 2,
+    "service returns within 2 s of the last heal": 2,
+}
+CHECKED_MIN = {
+    "linearizability": 1,
+    "all members hold the same": 3,
+    "one leader at a time: worker/done": 1,
+    "no lost update: worker/done": 2,
+    "the service returns: worker/done": 1,
+    f"service returns within {HANG_LIMIT_S} s of the last heal": 1,
+}
 
 
 def start_chaos(*arguments: str, temporary: str = "/tmp") -> "subprocess.Popen[str]":
     """Starts conclave-chaos with the examples' programs on the path."""
-    return subprocess.Popen([CHAOS, *arguments], env=os.environ | {"PATH": f"{EXAMPLES}:{os.environ['PATH']}", "TMPDIR": temporary},
-                            text=True, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+    return subprocess.Popen(
+        [CHAOS, *arguments],
+        env=os.environ | {"PATH": f"{EXAMPLES}:{os.environ['PATH']}", "TMPDIR": temporary},
+        text=True,
+        stdin=subprocess.DEVNULL,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+    )
 
 
 def processes_below(directory: str) -> list[str]:
@@ -76,8 +100,23 @@ def passes(directory: str) -> None:
     output = os.path.join(directory, "result.json")
     began = time.monotonic()
     scenario, schedule = (WORKER, TIMED_SCHEDULE) if TIMING else (worker_without_timing(directory), SCHEDULE)
-    process = start_chaos("run", "--scenario", scenario, "--workload", "register", "--schedule", json.dumps(schedule), "--seed", "1",
-                          "--reduce-time", "0", "--result", output, "--report", os.path.join(directory, "report.html"))
+    process = start_chaos(
+        "run",
+        "--scenario",
+        scenario,
+        "--workload",
+        "register",
+        "--schedule",
+        json.dumps(schedule),
+        "--seed",
+        "1",
+        "--reduce-time",
+        "0",
+        "--result",
+        output,
+        "--report",
+        os.path.join(directory, "report.html"),
+    )
     said, _ = process.communicate()  # the tool limits each of its waits
     assert process.returncode == 0, f"status {process.returncode}:\n{said}"
     with open(output, encoding="utf-8") as file:
@@ -115,7 +154,7 @@ def leaves_nothing(directory: str) -> None:
     process.kill()
     process.wait()
     deadline = time.monotonic() + HANG_LIMIT_S
-    while (left := processes_below(directory) + [name for name in os.listdir(directory) if "-ports-" not in name]):
+    while left := processes_below(directory) + [name for name in os.listdir(directory) if "-ports-" not in name]:
         assert time.monotonic() < deadline, f"left after kill -9: {left}"
         time.sleep(0.05)
     print("nothing is left after kill -9", flush=True)

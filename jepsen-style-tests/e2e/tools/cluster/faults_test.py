@@ -1,6 +1,6 @@
 """Faults of a real cluster, by Python and by the command conclave-cluster.
 
-    python3 -m e2e cluster_faults
+python3 -m e2e cluster_faults
 """
 
 import base64
@@ -34,6 +34,7 @@ def put(endpoint: str, value: str, timeout_s: float = HANG_LIMIT_S) -> float:
             said = response.read()
         assert response.status in (200, 503), said
         return response.status == 200
+
     began = time.monotonic()
     wait_until(written, timeout_s, f"a put at {endpoint}")
     return time.monotonic() - began
@@ -66,6 +67,7 @@ class FaultsTest(unittest.TestCase):
         def found() -> Member | None:
             leader = self.cluster.leader_now()
             return None if leader is other_than else leader
+
         return wait_until(found, HANG_LIMIT_S, "a leader", every_s=0.01)
 
     def _heal_and_catch_up(self) -> None:
@@ -75,6 +77,7 @@ class FaultsTest(unittest.TestCase):
         def equal() -> bool:
             states = [status_of(member) for member in self.cluster.members]
             return None not in states and len({(state.applied_index, state.leader) for state in states if state}) == 1
+
         wait_until(equal, HANG_LIMIT_S, "all members have applied the same", every_s=0.01)
 
     def test_members_have_the_io_threads_of_the_catalogue(self) -> None:
@@ -124,8 +127,13 @@ class FaultsTest(unittest.TestCase):
 
 class CommandTest(unittest.TestCase):
     def _start(self, *command: str) -> subprocess.Popen[str]:
-        return subprocess.Popen([COMMAND, "run", "--server", SERVER, "--members=1", "--", *command],
-                                stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+        return subprocess.Popen(
+            [COMMAND, "run", "--server", SERVER, "--members=1", "--", *command],
+            stdin=subprocess.DEVNULL,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            text=True,
+        )
 
     def test_run_has_faults_and_the_commands_exit_status(self) -> None:
         script = f"{COMMAND} pause m0 && {COMMAND} status; {COMMAND} pause m7; {COMMAND} resume m0; exit 7"

@@ -1,6 +1,6 @@
 """Tests the undo journal of the preloaded library, and the rollback. A Python process stands in for a member.
 
-    python3 -m e2e power_loss_test
+python3 -m e2e power_loss_test
 """
 
 import os
@@ -68,8 +68,9 @@ class PowerLossTest(unittest.TestCase):
         self.addCleanup(self._preload.close)
 
     def _start(self, code: str) -> subprocess.Popen:
-        return subprocess.Popen([sys.executable, "-S", "-c", HELPERS + code, self._data], stdout=subprocess.PIPE, text=True,
-                                env=os.environ | self._preload.environment)
+        return subprocess.Popen(
+            [sys.executable, "-S", "-c", HELPERS + code, self._data], stdout=subprocess.PIPE, text=True, env=os.environ | self._preload.environment
+        )
 
     def _run(self, code: str) -> None:
         with self._start(code) as process:
@@ -87,8 +88,10 @@ class PowerLossTest(unittest.TestCase):
         return files
 
     def test_loses_writes_since_the_last_sync(self) -> None:
-        self._run("f = durable('a', b'0123456789'); os.pwrite(f, b'ab', 0); os.fsync(f)\n"
-                  "os.pwrite(f, b'xxx', 1); os.pwrite(f, b'yyy', 2); os.write(f, b'tail'); os.writev(f, [b'm', b'ore'])")
+        self._run(
+            "f = durable('a', b'0123456789'); os.pwrite(f, b'ab', 0); os.fsync(f)\n"
+            "os.pwrite(f, b'xxx', 1); os.pwrite(f, b'yyy', 2); os.write(f, b'tail'); os.writev(f, [b'm', b'ore'])"
+        )
         self.assertEqual(self._lose_power(), {"a": b"ab23456789"})
 
     def test_restores_preallocated_zeros_without_storing_them(self) -> None:
@@ -97,30 +100,40 @@ class PowerLossTest(unittest.TestCase):
         self.assertEqual(self._lose_power(), {"a": bytes(200000) + b"end"})
 
     def test_undoes_truncation(self) -> None:
-        self._run("f = durable('a', b'0123456789'); os.ftruncate(f, 2); os.pwrite(f, b'x', 6); os.ftruncate(f, 100)\n"
-                  "durable('b', b'old'); os.write(os.open('b', os.O_WRONLY | os.O_TRUNC), b'n')")
+        self._run(
+            "f = durable('a', b'0123456789'); os.ftruncate(f, 2); os.pwrite(f, b'x', 6); os.ftruncate(f, 100)\n"
+            "durable('b', b'old'); os.write(os.open('b', os.O_WRONLY | os.O_TRUNC), b'n')"
+        )
         self.assertEqual(self._lose_power(), {"a": b"0123456789", "b": b"old"})
 
     def test_follows_the_flags_of_open(self) -> None:
-        self._run("durable('a', b'old'); os.write(os.open('a', os.O_WRONLY | os.O_APPEND), b'lost')\n"
-                  "os.pwrite(durable('b', b'old'), b'x', 0); os.write(os.open('b', os.O_WRONLY | os.O_DSYNC), b'kept')")
+        self._run(
+            "durable('a', b'old'); os.write(os.open('a', os.O_WRONLY | os.O_APPEND), b'lost')\n"
+            "os.pwrite(durable('b', b'old'), b'x', 0); os.write(os.open('b', os.O_WRONLY | os.O_DSYNC), b'kept')"
+        )
         self.assertEqual(self._lose_power(), {"a": b"old", "b": b"kept"})
 
     def test_sync_file_range_and_failed_syncs_make_nothing_durable(self) -> None:
-        self._run("import ctypes; f = durable('a', b'old'); os.pwrite(f, b'new', 0)\n"
-                  "assert ctypes.CDLL(None).sync_file_range(f, ctypes.c_int64(0), ctypes.c_int64(3), 7) == 0")
+        self._run(
+            "import ctypes; f = durable('a', b'old'); os.pwrite(f, b'new', 0)\n"
+            "assert ctypes.CDLL(None).sync_file_range(f, ctypes.c_int64(0), ctypes.c_int64(3), 7) == 0"
+        )
         self._preload.set_disk(fails=True)
         self._run("try: sync('a')\nexcept OSError: pass")
         self.assertEqual(self._lose_power(), {"a": b"old"})
 
     def test_names_and_content_need_their_own_syncs(self) -> None:
-        self._run("os.write(os.open('empty', os.O_WRONLY | os.O_CREAT), b'lost'); sync('.'); create('gone', b'synced')\n"
-                  "os.mkdir('directory'); durable('directory/gone', b'synced')")
+        self._run(
+            "os.write(os.open('empty', os.O_WRONLY | os.O_CREAT), b'lost'); sync('.'); create('gone', b'synced')\n"
+            "os.mkdir('directory'); durable('directory/gone', b'synced')"
+        )
         self.assertEqual(self._lose_power(), {"empty": b""})
 
     def test_undoes_renames_and_removals(self) -> None:
-        self._run("f = durable('a', b'A'); durable('b', b'B'); durable('c', b'C'); os.pwrite(f, b'lost', 0)\n"
-                  "os.rename('a', 'b'); os.rename('b', 'd'); os.unlink('c'); create('c', b'new')")
+        self._run(
+            "f = durable('a', b'A'); durable('b', b'B'); durable('c', b'C'); os.pwrite(f, b'lost', 0)\n"
+            "os.rename('a', 'b'); os.rename('b', 'd'); os.unlink('c'); create('c', b'new')"
+        )
         self.assertEqual(self._lose_power(), {"a": b"A", "b": b"B", "c": b"C"})
 
     def test_keeps_synced_renames_and_removals(self) -> None:
@@ -137,8 +150,10 @@ class PowerLossTest(unittest.TestCase):
         self.assertEqual(self._lose_power(), {"a": b"old", "b": b"old kept"})
 
     def test_removed_files_leave_no_records(self) -> None:
-        self._run("os.mkdir('d'); os.write(durable('d/a', b'A'), b'x'); shutil.rmtree('d')\n"
-                  "os.write(durable('b', b'B'), b'x'); os.unlink('b'); create('c', b'C'); os.unlink('c'); sync('.')")
+        self._run(
+            "os.mkdir('d'); os.write(durable('d/a', b'A'), b'x'); shutil.rmtree('d')\n"
+            "os.write(durable('b', b'B'), b'x'); os.unlink('b'); create('c', b'C'); os.unlink('c'); sync('.')"
+        )
         self.assertEqual(os.listdir(self._preload.journal), [])
 
     def test_a_replaced_member_starts_with_an_empty_journal(self) -> None:

@@ -62,8 +62,13 @@ class VictimTest(unittest.TestCase):
         os.mkdir(self._disk)
         self._preload = Preload(FAULTS_LIBRARY, os.path.join(self._directory.name, "control"), self._disk)
         self._victim = subprocess.Popen(
-            [*self.wrapper, sys.executable, "-c", VICTIM, self._disk], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, bufsize=1,
-            env=os.environ | self._preload.environment)
+            [*self.wrapper, sys.executable, "-c", VICTIM, self._disk],
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            text=True,
+            bufsize=1,
+            env=os.environ | self._preload.environment,
+        )
         self._ask("f := os.open('file', os.O_RDWR | os.O_CREAT)")
 
     def tearDown(self) -> None:
@@ -136,8 +141,12 @@ class PreloadTest(VictimTest):
 
     def test_rate(self) -> None:
         latest = self._ask("time.monotonic()")
-        for rate, wait_s, waits in ((4, 0.4, "wait_until(time.time() + 0.4)"), (0.25, 0.05, "wait_until(time.monotonic() + 0.05, 1)"),
-                                    (4, 0.4, "time.sleep(0.4)"), (1, 0.1, "time.sleep(0.1)")):
+        for rate, wait_s, waits in (
+            (4, 0.4, "wait_until(time.time() + 0.4)"),
+            (0.25, 0.05, "wait_until(time.monotonic() + 0.05, 1)"),
+            (4, 0.4, "time.sleep(0.4)"),
+            (1, 0.1, "time.sleep(0.1)"),
+        ):
             self._preload.set_clock(0, rate)
             # The victim reads its clock twice, each time between two readings of this process.
             outer_began, first, inner_began = time.monotonic(), self._ask("time.monotonic()"), time.monotonic()

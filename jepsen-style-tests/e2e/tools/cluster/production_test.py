@@ -25,8 +25,15 @@ OWN_MACHINE = {"name", "data-dir", "listen-client-urls", "advertise-client-urls"
 
 def shell(script: str, variables: dict[str, str], status: int = 0) -> str:
     environment = tool_environment() | variables
-    done = subprocess.run(["bash", "-ec", script], env=environment | {"PATH": f"{BIN}:{environment['PATH']}", "no_proxy": "*"}, text=True,
-                          stdin=subprocess.DEVNULL, capture_output=True, timeout=2 * HANG_LIMIT_S, check=False)
+    done = subprocess.run(
+        ["bash", "-ec", script],
+        env=environment | {"PATH": f"{BIN}:{environment['PATH']}", "no_proxy": "*"},
+        text=True,
+        stdin=subprocess.DEVNULL,
+        capture_output=True,
+        timeout=2 * HANG_LIMIT_S,
+        check=False,
+    )
     assert done.returncode == status, f"{script}: status {done.returncode}\n{done.stdout}{done.stderr}"
     return done.stderr if status else done.stdout
 
@@ -86,13 +93,15 @@ class ProductionTest(unittest.TestCase):
         wait_until(lambda: self.status()["leader"] not in (None, old), HANG_LIMIT_S, "another leader")
         self.assertRegex(self.run_script("conclave-cluster kill replica; conclave-cluster status"), r"m3 .* dead +replica")
         self.run_script("conclave-cluster power-loss all; conclave-cluster heal; conclave-cluster wait")
-        self.assertEqual(self.run_script('ETCDCTL_ENDPOINTS=${ETCDCTL_ENDPOINTS##*,} conclavectl get kept'), "kept\nyes\n")
+        self.assertEqual(self.run_script("ETCDCTL_ENDPOINTS=${ETCDCTL_ENDPOINTS##*,} conclavectl get kept"), "kept\nyes\n")
 
     def test_variables_of_another_cluster_do_not_reach_the_clients(self) -> None:
         self.assertEqual(self.unset, "unset ETCDCTL_USER")
         client = """sh -c 'conclavectl put a b; echo "${CONCLAVE_ZOOKEEPER-none}"'"""
-        for start in ("conclave-cluster run --members 1 --",
-                      'exports=$(conclave-cluster start --members 1); eval "$exports"; trap "conclave-cluster stop" EXIT;'):
+        for start in (
+            "conclave-cluster run --members 1 --",
+            'exports=$(conclave-cluster start --members 1); eval "$exports"; trap "conclave-cluster stop" EXIT;',
+        ):
             self.assertEqual(self.run_script(f"{start} {client}"), "OK\nnone\n")
 
     def test_conclavectl_warns_that_the_exported_certificate_overrides_a_folder(self) -> None:
@@ -104,8 +113,10 @@ class ProductionTest(unittest.TestCase):
         server = folder / "conclave"  # it never becomes ready, so the interrupt cannot come too late
         server.write_text(f'#!/bin/sh\ncase "$*" in *--data-dir*) touch "$0.started"; exec sleep 600;; esac\nexec {shlex.quote(SERVER)} "$@"\n')
         server.chmod(0o755)
-        with subprocess.Popen(["env", "--default-signal=INT", f"{BIN}/conclave-cluster", "start", "--members=1", f"--server={server}"],
-                              env=tool_environment() | {"TMPDIR": str(folder), "PATH": f"{BIN}:/usr/bin:/bin"}) as start:
+        with subprocess.Popen(
+            ["env", "--default-signal=INT", f"{BIN}/conclave-cluster", "start", "--members=1", f"--server={server}"],
+            env=tool_environment() | {"TMPDIR": str(folder), "PATH": f"{BIN}:/usr/bin:/bin"},
+        ) as start:
             wait_until((folder / "conclave.started").exists, HANG_LIMIT_S, "the server to start")
             self.assertTrue(any(folder.glob("conclave-test-conclave-*")))
             start.send_signal(signal.SIGINT)
@@ -113,7 +124,11 @@ class ProductionTest(unittest.TestCase):
         self.assertEqual(list(folder.glob("conclave-test-conclave-*")), [])
 
     def test_options_that_cannot_apply_are_rejected(self) -> None:
-        for option, error in (("--server etcd", "needs conclave"), ("--zookeeper", "only with TLS"), ("--port 65533", "cannot use client ports"),
-                              ("--flag=--join-insecure", "cannot pass --join-insecure")):
+        for option, error in (
+            ("--server etcd", "needs conclave"),
+            ("--zookeeper", "only with TLS"),
+            ("--port 65533", "cannot use client ports"),
+            ("--flag=--join-insecure", "cannot pass --join-insecure"),
+        ):
             self.assertIn(error, self.run_script(f"conclave-cluster serve --production {option}", status=1))
         self.assertIn("is for a new cluster", self.run_script("conclave-cluster start m0 --production", status=1))

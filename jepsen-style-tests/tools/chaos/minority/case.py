@@ -40,8 +40,11 @@ class Variant:
     ballast_kib: int | None = None  # replaces that of the run
 
 
-VARIANTS = {name: Variant(kind, min(kind.amounts) if name == "slow" else max(kind.amounts))
-            for name, kind in KINDS.items() if kind.hits != "program" and name not in ("upgrade", "compact")} | {
+VARIANTS = {
+    name: Variant(kind, min(kind.amounts) if name == "slow" else max(kind.amounts))
+    for name, kind in KINDS.items()
+    if kind.hits != "program" and name not in ("upgrade", "compact")
+} | {
     "partition-out": Variant(KINDS["partition"], one_way=True),
     "partition-in": Variant(KINDS["partition"], one_way=True, inbound=True),
     # A large entry silences a slow link, which causes an election. Small entries keep arriving, later and later.
@@ -88,7 +91,7 @@ def _run(case: Case, target: Target, measured: Measured) -> None:
     assert target.faults is not None
     variant, leader = VARIANTS[case.fault], _leader_of(target)
     voters = sorted(target.members[:VOTERS], key=lambda member: bool(member.name == leader) != (case.role == "leader"))
-    sick = voters[:2 if variant.kind.hits == "pair" else 1]
+    sick = voters[: 2 if variant.kind.hits == "pair" else 1]
     healthy = [member for member in target.members if member not in sick]
     sources, others = (healthy, sick) if variant.inbound else (sick, healthy)
     hit = Hit(target.faults, sources, others, variant.amount, variant.one_way)

@@ -57,8 +57,13 @@ class Probes:
 
     def gaps(self, from_s: float, to_s: float) -> dict[str, Gap]:
         """Returns the longest gap of each operation on any member."""
-        return {operation: max(Gap(longest_gap_s(self._successes_s[operation, name], from_s, to_s), name, self._last_errors.get((operation, name), ""))
-                               for name in self._members) for operation in OPERATIONS}
+        return {
+            operation: max(
+                Gap(longest_gap_s(self._successes_s[operation, name], from_s, to_s), name, self._last_errors.get((operation, name), ""))
+                for name in self._members
+            )
+            for operation in OPERATIONS
+        }
 
     def logged_bytes(self, from_s: float) -> int:
         """Returns the ballast that was acknowledged since then."""

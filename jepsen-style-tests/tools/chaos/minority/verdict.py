@@ -45,8 +45,11 @@ def longest_gap_s(successes_s: Iterable[float], from_s: float, to_s: float) -> f
 
 def violations(case: Measured, checks_sizes: bool) -> list[str]:
     """Returns the reasons why the case fails."""
-    found = [f"{gap.member} served no {operation} for {gap.seconds:.1f} s (last error: {gap.last_error or 'none'})"
-             for operation, gap in case.gaps.items() if gap.seconds >= SESSION_S]
+    found = [
+        f"{gap.member} served no {operation} for {gap.seconds:.1f} s (last error: {gap.last_error or 'none'})"
+        for operation, gap in case.gaps.items()
+        if gap.seconds >= SESSION_S
+    ]
     if checks_sizes and case.wal_mib > WAL_MAX_MIB:
         found.append(f"the WAL of a healthy member reached {case.wal_mib:.0f} MiB (limit: {WAL_MAX_MIB})")
     if checks_sizes and case.growth_mib > GROWTH_MAX_MIB:
@@ -65,8 +68,14 @@ def table(cases: Sequence[Measured]) -> str:
     rows = [["Fault", "Role", *(f"{name.capitalize()} gap" for name in OPERATIONS), "Return", "Logged", "WAL", "Memory growth"]]
     for case in cases:
         times_s = [*(case.gaps[name].seconds if name in case.gaps else None for name in OPERATIONS), case.return_s]
-        rows.append([case.fault, case.role, *("-" if seconds is None else f"{seconds:.2f} s" for seconds in times_s),
-                     *(f"{mib:.0f} MiB" for mib in (case.logged_mib, case.wal_mib, case.growth_mib))])
+        rows.append(
+            [
+                case.fault,
+                case.role,
+                *("-" if seconds is None else f"{seconds:.2f} s" for seconds in times_s),
+                *(f"{mib:.0f} MiB" for mib in (case.logged_mib, case.wal_mib, case.growth_mib)),
+            ]
+        )
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
     rows.insert(1, ["-" * width for width in widths])
     return "\n".join(f"| {' | '.join(map(str.ljust, row, widths))} |" for row in rows)

@@ -23,8 +23,13 @@ def options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--roles", default=",".join(ROLES), help="the member that has the fault (default: %(default)s)")
     parser.add_argument("--hold", default="60s", metavar="TIME", help=f"duration of each fault, more than {SESSION_S}s (default: %(default)s)")
     parser.add_argument("--jobs", type=int, default=5, help="number of cases that run at the same time (default: %(default)s)")
-    parser.add_argument("--ballast", type=int, default=1024, metavar="KIB",
-                        help="KiB added to the Raft log each second, to test the limits of memory and WAL (default: %(default)s)")
+    parser.add_argument(
+        "--ballast",
+        type=int,
+        default=1024,
+        metavar="KIB",
+        help="KiB added to the Raft log each second, to test the limits of memory and WAL (default: %(default)s)",
+    )
     parser.add_argument("--flag", dest="flags", action="append", default=[], metavar="FLAG", help="pass a flag to every server; may be repeated")
 
 
@@ -46,8 +51,20 @@ def _cases(trial: Trial) -> list[Case]:
     for fault in sorted(VARIANTS) if given.faults is None else _chosen(given.faults, VARIANTS, "fault"):
         reason = Cluster(trial.server, VOTERS, links=True).why_not(VARIANTS[fault].kind.needs)
         if reason is None:
-            cases += [Case(fault, role, trial.server, trial.program("conclavectl"), trial.program("conclave-chaos-clients"), hold_s,
-                           given.ballast, server_flags(given.flags), trial.keep) for role in _chosen(given.roles, ROLES, "role")]
+            cases += [
+                Case(
+                    fault,
+                    role,
+                    trial.server,
+                    trial.program("conclavectl"),
+                    trial.program("conclave-chaos-clients"),
+                    hold_s,
+                    given.ballast,
+                    server_flags(given.flags),
+                    trial.keep,
+                )
+                for role in _chosen(given.roles, ROLES, "role")
+            ]
         elif given.faults is None:
             trial.happened(f"without {fault}: {reason}")
         else:

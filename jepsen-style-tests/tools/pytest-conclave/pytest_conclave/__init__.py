@@ -65,6 +65,7 @@ def conclave_cluster(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyP
 @pytest.fixture
 def conclave_chaos(tmp_path_factory: pytest.TempPathFactory) -> Callable[..., None]:
     """A function that runs `conclave-chaos run --scenario SCENARIO OPTION...`, and fails the test with its output unless the verdict is PASS."""
+
     def run(scenario: str | os.PathLike[str], *options: object) -> None:
         command = ["setpriv", "--pdeathsig", "TERM", "--", _find("conclave-chaos"), "run", "--scenario", os.fspath(scenario), *map(str, options)]
         log = tmp_path_factory.mktemp("conclave-chaos") / "output.log"
@@ -74,4 +75,5 @@ def conclave_chaos(tmp_path_factory: pytest.TempPathFactory) -> Callable[..., No
         if status != 0:
             pytest.fail(f"conclave-chaos exited with status {status}:\n{output}", pytrace=False)
         print(output)
+
     return run

@@ -47,8 +47,9 @@ class Cluster(_Addresses):
 
     def __init__(self, program: str, options: Sequence[str] = ()):
         self._errors = tempfile.TemporaryFile("w+", errors="replace")
-        self._process = subprocess.Popen([program, "serve", *options], stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=self._errors,
-                                         text=True, start_new_session=True)
+        self._process = subprocess.Popen(
+            [program, "serve", *options], stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=self._errors, text=True, start_new_session=True
+        )
         first = self._exchange("")
         super().__init__(first)
         self.members: list[str] = first["members"]

@@ -80,6 +80,7 @@ def _run_variant(kind, method, variant):
 
 def for_each(*variants):
     """Runs a case for each value of `self.variant` at once, by default for the class's `variants`. Forks, because a cluster needs a main thread."""
+
     def decorate(case):
         @functools.wraps(case)
         def run(self):
@@ -90,7 +91,9 @@ def for_each(*variants):
                 for variant, result in [(variant, pool.submit(_run_variant, type(self), case.__name__, variant)) for variant in chosen]:
                     with self.subTest(variant):
                         result.result()
+
         return run
+
     return decorate
 
 
@@ -151,8 +154,19 @@ class ServiceTest(ElectionTest):
         if binding in ("Go", "Java"):
             options["CONCLAVECTL"] = str(self.folder / "with-flags")
         if binding == RUN:
-            command = [CTL, "elect", "run", f"--ttl={ttl}", f"--grace={grace}", f"--fast-failover={str(fast).lower()}", f"--failover-delay={delay}",
-                       *flags, name, "--", *command]
+            command = [
+                CTL,
+                "elect",
+                "run",
+                f"--ttl={ttl}",
+                f"--grace={grace}",
+                f"--fast-failover={str(fast).lower()}",
+                f"--failover-delay={delay}",
+                *flags,
+                name,
+                "--",
+                *command,
+            ]
         return self.spawn(*wrapper, *command, **options)
 
     def leader(self, binding=None, name=None, **options):
@@ -165,11 +179,13 @@ class ServiceTest(ElectionTest):
 
     def recorded_leader(self, binding=None, name=None, **options):
         """Returns a leader with fast failover, once its lease is in its `record`."""
+
         def find():
             for path in self.records.glob("**/leases1.*"):
                 with contextlib.suppress(FileNotFoundError):
                     if service.lease.to_bytes(8, sys.byteorder) in path.read_bytes():
                         return path
+
         service = self.leader(binding, name, fast=True, **options)
         service.record = eventually(find)
         return service

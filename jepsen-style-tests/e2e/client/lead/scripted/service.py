@@ -25,11 +25,15 @@ def run_as_command():
 
 def campaign():
     import conclave
+
     ttl, delay, grace = (int(os.environ.pop(name)) / 1000 for name in ("TTL_MS", "DELAY_MS", "CONCLAVE_GRACE_MS"))
     candidate = conclave.lead(sys.argv[1], ttl=ttl, fast_failover="FAST" in os.environ, failover_delay=delay, grace=grace)
     signal.signal(signal.SIGTERM, lambda *_: candidate.cancel())
-    candidate.run(lambda lead: obey(wait=lead.wait, hang=lambda: lead.reset_watchdog(0.001), put=lambda: lead.put("owner", "Python"),
-                                    close=lambda: os.closerange(3, 1024), fork=fork))
+    candidate.run(
+        lambda lead: obey(
+            wait=lead.wait, hang=lambda: lead.reset_watchdog(0.001), put=lambda: lead.put("owner", "Python"), close=lambda: os.closerange(3, 1024), fork=fork
+        )
+    )
 
 
 if __name__ == "__main__":

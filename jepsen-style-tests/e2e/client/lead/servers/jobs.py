@@ -17,6 +17,7 @@ def job(lead=None):
     def note(event):
         with open("journal", "a") as journal:
             journal.write(f"{lead.token if lead else FENCE.split('@')[1]} {os.environ['NODE']} {os.getpid()} {event}\n")
+
     while os.path.exists("busy"):
         note("works")
         time.sleep(0.05)

@@ -17,8 +17,7 @@ def acl_comes_back_without_duplicates(t: Case) -> None:
 @check
 def invalid_acls_are_rejected_before_the_parent_is_looked_for(t: Case) -> None:
     w = t.wire()
-    for acl in ([], [(31, "world", "me")], [(31, "nothing", "x")], [(31, "digest", "x")],
-                [(31, "ip", "host")], [(31, "auth", "")]):
+    for acl in ([], [(31, "world", "me")], [(31, "nothing", "x")], [(31, "digest", "x")], [(31, "ip", "host")], [(31, "auth", "")]):
         equal((acl, w.call(Op.CREATE, create_body(t.a + "/x", acl=acl)).err), (acl, Error.INVALID_ACL))
 
 

@@ -40,8 +40,9 @@ def multi_numbers_its_sequential_nodes(t: Case) -> None:
 
 @check
 def multi_success_has_these_bytes(t: Case) -> None:
-    reply = t.wire().ok(Op.MULTI, multi_body(
-        (Op.CREATE, create_body(t.a)), (Op.CHECK, buf(t.a) + i32(-1)), (Op.SET_DATA, set_body(t.a)), (Op.DELETE, buf(t.a) + i32(1))))
+    reply = t.wire().ok(
+        Op.MULTI, multi_body((Op.CREATE, create_body(t.a)), (Op.CHECK, buf(t.a) + i32(-1)), (Op.SET_DATA, set_body(t.a)), (Op.DELETE, buf(t.a) + i32(1)))
+    )
     equal((reply.part(), reply.string(), reply.part()), ((Op.CREATE, False, 0), t.a, (Op.CHECK, False, 0)))
     equal((reply.part(), reply.stat().version), ((Op.SET_DATA, False, 0), 1))
     equal((reply.part(), reply.part(), reply.rest), ((Op.DELETE, False, 0), (-1, True, -1), b""))
@@ -49,8 +50,7 @@ def multi_success_has_these_bytes(t: Case) -> None:
 
 @check
 def multi_failure_has_these_bytes_and_no_error_in_the_header(t: Case) -> None:
-    reply = t.wire().ok(Op.MULTI, multi_body(
-        (Op.CREATE, create_body(t.a)), (Op.CHECK, buf(t.p) + i32(7)), (Op.CREATE, create_body(t.b))))
+    reply = t.wire().ok(Op.MULTI, multi_body((Op.CREATE, create_body(t.a)), (Op.CHECK, buf(t.p) + i32(7)), (Op.CREATE, create_body(t.b))))
     for err in (0, Error.BAD_VERSION, Error.INCONSISTENT):
         equal((reply.part(), reply.i32()), ((-1, False, err), err))
     equal((reply.part(), reply.rest), ((-1, True, -1), b""))
@@ -89,8 +89,7 @@ def multi_may_have_thousands_of_operations(t: Case) -> None:
 @check
 def multi_read_fails_part_by_part(t: Case) -> None:
     t.zk.create(t.a, b"v")
-    reply = t.wire().ok(Op.MULTI_READ, multi_body(
-        (Op.GET_DATA, read_body(t.a)), (Op.GET_DATA, read_body(t.b)), (Op.GET_CHILDREN, read_body(t.p))))
+    reply = t.wire().ok(Op.MULTI_READ, multi_body((Op.GET_DATA, read_body(t.a)), (Op.GET_DATA, read_body(t.b)), (Op.GET_CHILDREN, read_body(t.p))))
     equal((reply.part(), reply.buffer(), reply.stat().length), ((Op.GET_DATA, False, 0), b"v", 1))
     equal((reply.part(), reply.i32()), ((-1, False, Error.NO_NODE), Error.NO_NODE))
     equal((reply.part(), reply.strings(), reply.part()), ((Op.GET_CHILDREN, False, 0), ["a"], (-1, True, -1)))

@@ -105,9 +105,17 @@ def versions_are_compared(t: Case) -> None:
 @check
 def missing_node_is_an_error_without_a_body(t: Case) -> None:
     w = t.wire()
-    for op, body in ((Op.EXISTS, read_body(t.a)), (Op.GET_DATA, read_body(t.a)), (Op.GET_CHILDREN, read_body(t.a)),
-                     (Op.GET_CHILDREN2, read_body(t.a)), (Op.GET_ACL, buf(t.a)), (Op.COUNT_DESCENDANTS, buf(t.a)),
-                     (Op.SET_DATA, set_body(t.a)), (Op.DELETE, buf(t.a) + i32(-1)), (Op.CREATE, create_body(t.a + "/x"))):
+    for op, body in (
+        (Op.EXISTS, read_body(t.a)),
+        (Op.GET_DATA, read_body(t.a)),
+        (Op.GET_CHILDREN, read_body(t.a)),
+        (Op.GET_CHILDREN2, read_body(t.a)),
+        (Op.GET_ACL, buf(t.a)),
+        (Op.COUNT_DESCENDANTS, buf(t.a)),
+        (Op.SET_DATA, set_body(t.a)),
+        (Op.DELETE, buf(t.a) + i32(-1)),
+        (Op.CREATE, create_body(t.a + "/x")),
+    ):
         reply = w.call(op, body)
         equal((op, reply.err, reply.rest), (op, Error.NO_NODE, b""))
 

@@ -26,8 +26,11 @@ from e2e.support.zookeeper.wire import Address, Op, digest
 
 # Neither server may reap containers and TTL nodes during the run, because they would do so at different moments.
 REAP_INTERVAL_MS = 24 * 3600 * 1000
-PROPERTIES = {"znode.container.checkIntervalMs": REAP_INTERVAL_MS, "org.slf4j.simpleLogger.defaultLogLevel": "error",
-              "zookeeper.DigestAuthenticationProvider.superDigest": digest(*SUPER_USER)}
+PROPERTIES = {
+    "znode.container.checkIntervalMs": REAP_INTERVAL_MS,
+    "org.slf4j.simpleLogger.defaultLogLevel": "error",
+    "zookeeper.DigestAuthenticationProvider.superDigest": digest(*SUPER_USER),
+}
 FLAGS = (f"--zookeeper-reap-interval={REAP_INTERVAL_MS}ms", f"--zookeeper-super-digest={digest(*SUPER_USER)}")
 LINE_WIDTH_MAX = 1200
 

@@ -13,18 +13,66 @@ USERS = (("ann", "1"), ("bob", "2"))
 # Against 3.8, only nodes of this name may be unreadable, and exists is not sent for them.
 PRIVATE_NAME = "c"
 NAMES = ("a", "a", "b", "b", PRIVATE_NAME)
-ODD_NAMES = ("", ".", "..", "...", "a.", "a\0", "\x01", "\x7f", "\x9f", "\xa0", "a b", "a-", "a0", "\u4e2d", "\ud7ff", "\ue000", "\uf8ff",
-             "\uf900", "\uffef", "\ufff0", "\U0001f600")
+ODD_NAMES = (
+    "",
+    ".",
+    "..",
+    "...",
+    "a.",
+    "a\0",
+    "\x01",
+    "\x7f",
+    "\x9f",
+    "\xa0",
+    "a b",
+    "a-",
+    "a0",
+    "\u4e2d",
+    "\ud7ff",
+    "\ue000",
+    "\uf8ff",
+    "\uf900",
+    "\uffef",
+    "\ufff0",
+    "\U0001f600",
+)
 # ZooKeeper replaces all of these by the same character, so a seed uses only one, and no sync repeats it.
 INVALID_UTF8 = (b"\xff", b"\xc0\x80", b"\xe4\xb8", b"\xed\xa0\x80")
 SYSTEM_PATHS = ("/", "/zookeeper", "/zookeeper/config", "/zookeeper/quota")
-IDENTITIES = (("world", "anyone"), ("world", "anyone"), ("auth", ""), ("ip", "127.0.0.1"), ("ip", "127.0.0.0/8"), ("ip", "10.0.0.0/8"),
-              *(("digest", digest(*user)) for user in USERS))
-ODD_IDENTITIES = (("world", "me"), ("world", ""), ("nothing", "x"), ("", ""), ("auth", "x"),
-                  ("super", ""), ("digest", "x"), ("digest", "a:b"), ("digest", "a:b:c"), ("digest", ":b"), ("digest", "a:"),
-                  ("digest", "a:b:"), ("digest", ""),
-                  ("ip", ""), ("ip", "1.2.3"), ("ip", "1.2.3.256"), ("ip", "1.2.3.4/33"), ("ip", "1.2.3.4/-1"), ("ip", "1.2.3.4/"),
-                  ("ip", "1.2.3.4/0"), ("ip", "127.0.0.1/32"), ("ip", "127.0.0.2/31"), ("ip", "127.0.0.0/31"))
+IDENTITIES = (
+    ("world", "anyone"),
+    ("world", "anyone"),
+    ("auth", ""),
+    ("ip", "127.0.0.1"),
+    ("ip", "127.0.0.0/8"),
+    ("ip", "10.0.0.0/8"),
+    *(("digest", digest(*user)) for user in USERS),
+)
+ODD_IDENTITIES = (
+    ("world", "me"),
+    ("world", ""),
+    ("nothing", "x"),
+    ("", ""),
+    ("auth", "x"),
+    ("super", ""),
+    ("digest", "x"),
+    ("digest", "a:b"),
+    ("digest", "a:b:c"),
+    ("digest", ":b"),
+    ("digest", "a:"),
+    ("digest", "a:b:"),
+    ("digest", ""),
+    ("ip", ""),
+    ("ip", "1.2.3"),
+    ("ip", "1.2.3.256"),
+    ("ip", "1.2.3.4/33"),
+    ("ip", "1.2.3.4/-1"),
+    ("ip", "1.2.3.4/"),
+    ("ip", "1.2.3.4/0"),
+    ("ip", "127.0.0.1/32"),
+    ("ip", "127.0.0.2/31"),
+    ("ip", "127.0.0.0/31"),
+)
 IPV6_IDENTITIES = (("ip", "::1"), ("ip", "2001:db8::/32"), ("ip", "::1/129"), ("ip", "1::2::3"))
 TTL_MS_MAX = 2**40 - 1
 
@@ -51,8 +99,18 @@ class Generator:
         self._invalid_utf8 = self._pick(*INVALID_UTF8)
         self._session = self._steps = 0
         self._mix: dict[Callable[[], Request], int] = {
-            self._create: 22, self._delete: 10, self._set_data: 10, self._set_acl: 4, self._multi: 10, self._read: 22,
-            self._multi_read: 3, self._plain_read: 8, self._add_watch: 3, self._find_watch: 6, self._other: 2}
+            self._create: 22,
+            self._delete: 10,
+            self._set_data: 10,
+            self._set_acl: 4,
+            self._multi: 10,
+            self._read: 22,
+            self._multi_read: 3,
+            self._plain_read: 8,
+            self._add_watch: 3,
+            self._find_watch: 6,
+            self._other: 2,
+        }
 
     def learn(self, path: str) -> None:
         """Makes a node that was created a likely target of later requests."""
@@ -83,7 +141,7 @@ class Generator:
     def _request(self) -> Request:
         op, body = self._random.choices(list(self._mix), list(self._mix.values()))[0]()
         if body and op != Op.RECONFIG and self._one_in(40):  # Conclave rejects a reconfig without reading it
-            return op, body[:self._random.randrange(len(body))]
+            return op, body[: self._random.randrange(len(body))]
         return op, body + b"extra" if self._one_in(60) else body
 
     def _good_path(self) -> str:
@@ -101,8 +159,9 @@ class Generator:
         odd = self._pick(*ODD_NAMES)
         if system and self._one_in(3):
             return self._pick("", *SYSTEM_PATHS)
-        return self._pick(f"{path}/{odd}", f"{path}/{odd}", f"{path}/{odd}/a", f"{path}/", f"/{path}", path[1:], "relative",
-                          f"{path}/".encode() + self._invalid_utf8)
+        return self._pick(
+            f"{path}/{odd}", f"{path}/{odd}", f"{path}/{odd}/a", f"{path}/", f"/{path}", path[1:], "relative", f"{path}/".encode() + self._invalid_utf8
+        )
 
     def _data(self) -> bytes | None:
         return self._pick(None, b"", self._random.randbytes(3), self._random.randbytes(self._pick(1, 30, 5000)))
@@ -114,8 +173,10 @@ class Generator:
         if not self._one_in(4):
             return OPEN_ACL
         odd = ODD_IDENTITIES + (() if self._old else IPV6_IDENTITIES)
-        entries = [(self._pick(31, 31, self._random.randrange(32), self._pick(0, 63, -1)),
-                    *self._pick(*(odd if self._one_in(6) else IDENTITIES))) for _ in range(self._pick(0, 1, 1, 2, 2, 3, 4))]
+        entries = [
+            (self._pick(31, 31, self._random.randrange(32), self._pick(0, 63, -1)), *self._pick(*(odd if self._one_in(6) else IDENTITIES)))
+            for _ in range(self._pick(0, 1, 1, 2, 2, 3, 4))
+        ]
         must_be_readable = self._old and not self._is_private(path)
         return [*entries, (1, "world", "anyone")] if must_be_readable or (entries and self._one_in(3)) else entries
 
@@ -125,8 +186,11 @@ class Generator:
 
     def _create(self, in_multi: bool = False) -> Request:
         path = f"{self._good_path()}/{self._pick(*NAMES)}" if self._one_in(3) else self._path()
-        op, modes = self._pick(*[(Op.CREATE, (0, 0, 0, 1, 2, 3)), (Op.CREATE2, (0, 0, 0, 1, 2, 3))] * 4,
-                               (Op.CREATE_CONTAINER, (Mode.CONTAINER,)), (Op.CREATE_TTL, (Mode.TTL, Mode.TTL_SEQUENTIAL)))
+        op, modes = self._pick(
+            *[(Op.CREATE, (0, 0, 0, 1, 2, 3)), (Op.CREATE2, (0, 0, 0, 1, 2, 3))] * 4,
+            (Op.CREATE_CONTAINER, (Mode.CONTAINER,)),
+            (Op.CREATE_TTL, (Mode.TTL, Mode.TTL_SEQUENTIAL)),
+        )
         if self._old and in_multi:  # 3.8 answers the other opcodes without a Stat
             op, modes = Op.CREATE, (0, 1, 2, 3)
         # In a multi, 3.9 replaces the opcode by the one that fits the flags, or rejects the whole request. Conclave keeps the opcode.
@@ -155,14 +219,21 @@ class Generator:
         def part() -> Request:
             if self._one_in(60):
                 return self._pick(self._set_acl, self._read, lambda: (77, b""))()
-            return self._pick(lambda: self._create(in_multi=True), self._set_data, self._delete,
-                              lambda: (Op.CHECK, version_body(self._path(), self._version())))()
+            return self._pick(
+                lambda: self._create(in_multi=True), self._set_data, self._delete, lambda: (Op.CHECK, version_body(self._path(), self._version()))
+            )()
+
         if self._one_in(3):  # few random parts succeed together, so these build on each other
             path = f"{self._good_path()}/m"
-            parts = [(Op.CREATE, create_body(path, self._data())), (Op.SET_DATA, set_body(path, self._data(), 0)),
-                     (Op.CREATE, create_body(f"{path}/", flags=self._pick(2, 3))), (Op.DELETE, version_body(f"{path}/0000000000")),
-                     (Op.DELETE, version_body(path, 1)), (Op.CREATE, create_body(path, flags=self._pick(0, 1)))]
-            return Op.MULTI, multi_body(*parts[:self._random.randint(1, len(parts))], *(part() for _ in range(self._pick(0, 0, 1))))
+            parts = [
+                (Op.CREATE, create_body(path, self._data())),
+                (Op.SET_DATA, set_body(path, self._data(), 0)),
+                (Op.CREATE, create_body(f"{path}/", flags=self._pick(2, 3))),
+                (Op.DELETE, version_body(f"{path}/0000000000")),
+                (Op.DELETE, version_body(path, 1)),
+                (Op.CREATE, create_body(path, flags=self._pick(0, 1))),
+            ]
+            return Op.MULTI, multi_body(*parts[: self._random.randint(1, len(parts))], *(part() for _ in range(self._pick(0, 0, 1))))
         return Op.MULTI, multi_body(*(part() for _ in range(self._pick(0, 1, 1, 2, 2, 3, 5))))
 
     def _may_watch(self, kind: str) -> bool:
@@ -205,6 +276,9 @@ class Generator:
 
     def _auth(self) -> Request:
         if self._one_in(5):
-            return Op.AUTH, auth_body(*self._pick(("ip", "x"), ("world", "anyone"), ("nothing", "x"), ("digest", "no colon"),
-                                                  ("digest", "a:b:c"), ("digest", ""), ("digest", "super:wrong")))
+            return Op.AUTH, auth_body(
+                *self._pick(
+                    ("ip", "x"), ("world", "anyone"), ("nothing", "x"), ("digest", "no colon"), ("digest", "a:b:c"), ("digest", ""), ("digest", "super:wrong")
+                )
+            )
         return Op.AUTH, auth_body("digest", ":".join(self._pick(*USERS, *USERS, SUPER_USER)))

@@ -126,9 +126,13 @@ class Side:
     def _stat(self, reader: Reader) -> object:
         def moment(ms: int) -> object:
             return "recent" if BEGAN_MS <= ms <= time.time() * 1000 else ms
+
         stat = reader.stat()
-        return stat._asdict() | {name: self._zxid(getattr(stat, name)) for name in ("czxid", "mzxid", "pzxid")} | {
-            "ctime": moment(stat.ctime), "mtime": moment(stat.mtime), "owner": self._session_ids.get(stat.owner, hex(stat.owner))}
+        return (
+            stat._asdict()
+            | {name: self._zxid(getattr(stat, name)) for name in ("czxid", "mzxid", "pzxid")}
+            | {"ctime": moment(stat.ctime), "mtime": moment(stat.mtime), "owner": self._session_ids.get(stat.owner, hex(stat.owner))}
+        )
 
     def _body(self, op: int, reader: Reader) -> object:
         """Decodes the fields of a reply that are not equal on both servers. Other bytes stay in the reader."""

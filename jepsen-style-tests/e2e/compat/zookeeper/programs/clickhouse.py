@@ -52,8 +52,9 @@ class Replica:
         directory.mkdir()
         self._detached = directory / "data/default/events/detached"
         self._unknown_commits = 0
-        (directory / "config.xml").write_text(CONFIGURATION.format(
-            host=HOST, http_port=self._port, tcp_port=tcp_port, replication_port=replication_port, directory=directory, nodes=nodes))
+        (directory / "config.xml").write_text(
+            CONFIGURATION.format(host=HOST, http_port=self._port, tcp_port=tcp_port, replication_port=replication_port, directory=directory, nodes=nodes)
+        )
         self._process = workspace.start(name, ["/usr/sbin/clickhouse-server", f"--config-file={directory}/config.xml"])
         self.version = self.retry("SELECT version()")
         self.query(f"CREATE TABLE events (id UInt64) ENGINE = ReplicatedMergeTree('{TABLE_PATH}', '{name}') ORDER BY id")
@@ -77,11 +78,13 @@ class Replica:
 
     def retry(self, sql: str) -> str:
         """Repeats a query until it succeeds. ClickHouse never resumes a session, so a table is read-only until it has a new one."""
+
         def attempt() -> list[str]:
             try:
                 return [self.query(sql)]
             except QueryError:
                 return []
+
         return wait_until(attempt, HANG_LIMIT_S, f"{self.name} to accept {sql}", every_s=0.2)[0]
 
     def discard_uncommitted_parts(self) -> None:
@@ -104,17 +107,23 @@ def wait_for_rows(replicas: list[Replica], ids: range) -> None:
     """Blocks until each replica has exactly these rows."""
     expected = "\n".join(map(str, ids))
     for replica in replicas:
-        wait_until(lambda replica=replica: replica.query("SELECT id FROM events ORDER BY id") == expected, STEP_LIMIT_S,
-                   f"{replica.name} to have the rows {ids}", every_s=0.2)
+        wait_until(
+            lambda replica=replica: replica.query("SELECT id FROM events ORDER BY id") == expected,
+            STEP_LIMIT_S,
+            f"{replica.name} to have the rows {ids}",
+            every_s=0.2,
+        )
 
 
 def wait_for_merge(replicas: list[Replica]) -> None:
     """Blocks until each replica has merged its parts into one. OPTIMIZE does nothing while another merge is pending, so it is repeated."""
+
     def merged() -> bool:
         for replica in replicas:
             if replica.query("SELECT is_leader FROM system.replicas") == "1":
                 replica.retry("OPTIMIZE TABLE events")
         return all(replica.query("SELECT count() FROM system.parts WHERE table = 'events' AND active") == "1" for replica in replicas)
+
     wait_until(merged, STEP_LIMIT_S, "one part on each replica", every_s=0.5)
 
 

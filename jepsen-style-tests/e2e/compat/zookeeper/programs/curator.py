@@ -33,7 +33,7 @@ PACKAGES = {
     "recipes.atomic": "DistributedAtomicLong",
     "recipes.watch": "PersistentWatcher",
     "imps": "Framework WatchesBuilder Create CreateReturningStat Delete SetData ExistsBuilder TransactionsNew TransactionsOld "
-            "EnsureContainers WatcherIdentity MultiClient",
+    "EnsureContainers WatcherIdentity MultiClient",
 }
 CLASSES = {f"Test{name}": f"org.apache.curator.framework.{package}.Test{name}" for package, names in PACKAGES.items() for name in names.split()}
 # This test gets a server of its own, because the next test would have to delete its nodes one by one.
@@ -65,14 +65,32 @@ class ClassRun:
         name, _, method = selector.partition("#")
         self._server = cleanups.enter_context(suite_server(options, REAP_INTERVALS_MS.get(name, DEFAULT_REAP_INTERVAL_MS)))
         self._workspace = cleanups.enter_context(Workspace())
-        properties = {"zk.port": self._server.connect_string.rpartition(":")[2], "zk.super": SUPER_SECRET,
-                      "zk.relays": ",".join(map(str, self._workspace.ports(RELAY_PORTS)))}
-        selection = [f"--select-method={CLASSES[name]}#{method}"] if method else [
-            f"--select-class={CLASSES[name]}", *(f"--exclude-methodname=.*{test}" for test in ALONE + LEFT_OUT)]
+        properties = {
+            "zk.port": self._server.connect_string.rpartition(":")[2],
+            "zk.super": SUPER_SECRET,
+            "zk.relays": ",".join(map(str, self._workspace.ports(RELAY_PORTS))),
+        }
+        selection = (
+            [f"--select-method={CLASSES[name]}#{method}"]
+            if method
+            else [f"--select-class={CLASSES[name]}", *(f"--exclude-methodname=.*{test}" for test in ALONE + LEFT_OUT)]
+        )
         self._began = time.monotonic()
-        self._process = self._workspace.start(name, [
-            *JAVA, *(f"-D{key}={value}" for key, value in properties.items()), "-cp", class_path, "org.junit.platform.console.ConsoleLauncher",
-            "execute", "--disable-ansi-colors", "--include-engine=junit-jupiter", "--reports-dir=.", *selection])
+        self._process = self._workspace.start(
+            name,
+            [
+                *JAVA,
+                *(f"-D{key}={value}" for key, value in properties.items()),
+                "-cp",
+                class_path,
+                "org.junit.platform.console.ConsoleLauncher",
+                "execute",
+                "--disable-ansi-colors",
+                "--include-engine=junit-jupiter",
+                "--reports-dir=.",
+                *selection,
+            ],
+        )
 
     def has_ended(self) -> bool:
         return self._process.poll() is not None
@@ -109,8 +127,9 @@ def main(options: argparse.Namespace) -> int:
             while waiting and len(running) < options.jobs:
                 cleanups = workspace.enter_context(contextlib.ExitStack())
                 running.append(ClassRun(waiting.pop(0), f"{workspace.directory}:{jars}", options, cleanups))
-            ended = wait_until(lambda: next(filter(ClassRun.has_ended, running), None), CLASS_LIMIT_S,
-                               f"the end of one of {[run.selector for run in running]}", every_s=0.5)
+            ended = wait_until(
+                lambda: next(filter(ClassRun.has_ended, running), None), CLASS_LIMIT_S, f"the end of one of {[run.selector for run in running]}", every_s=0.5
+            )
             running.remove(ended)
             total += ended.finish()
     print(f"Curator: {total}", *total.failures, sep="\n    ")

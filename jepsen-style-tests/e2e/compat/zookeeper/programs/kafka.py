@@ -40,8 +40,9 @@ def add_options(parser: argparse.ArgumentParser) -> None:
 def main(options: argparse.Namespace) -> None:
     command = [*JAVA, "-cp", packages.class_path(DEPENDENCIES / "kafka/pom.xml"), str(pathlib.Path(__file__).with_name("KafkaFailover.java"))]
     with ensemble(options) as servers, Workspace() as workspace:
-        kafka = workspace.start("kafka", [*command, f"{servers.connect_string}/kafka", *map(str, workspace.ports(2))],
-                                stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        kafka = workspace.start(
+            "kafka", [*command, f"{servers.connect_string}/kafka", *map(str, workspace.ports(2))], stdin=subprocess.PIPE, stdout=subprocess.PIPE
+        )
         version = read_line(kafka)
         before = stats(servers, *REGISTRATIONS)
         steps = kill_leaders_during(servers, lambda _: run(kafka, "step"))

@@ -46,14 +46,19 @@ class Node:
     def _configuration(self, servers: Servers) -> dict[str, Any]:
         api, sql = f"{HOST}:{self._api_port}", f"{HOST}:{self._sql_port}"
         return {
-            "scope": "demo", "name": self.name,
+            "scope": "demo",
+            "name": self.name,
             "zookeeper": {"hosts": servers.connect_string.split(",")},
             "restapi": {"listen": api, "connect_address": api},
             "watchdog": {"mode": "off"},
             "bootstrap": {"dcs": TIMES, "initdb": ["no-sync", {"auth": "trust"}]},
             "postgresql": {
-                "listen": sql, "connect_address": sql, "bin_dir": postgres_bin(), "data_dir": f"{self._directory}/data",
-                "pgpass": f"{self._directory}/pgpass", "basebackup": ["no-sync", {"checkpoint": "fast"}],
+                "listen": sql,
+                "connect_address": sql,
+                "bin_dir": postgres_bin(),
+                "data_dir": f"{self._directory}/data",
+                "pgpass": f"{self._directory}/pgpass",
+                "basebackup": ["no-sync", {"checkpoint": "fast"}],
                 "authentication": {"superuser": {"username": "postgres"}, "replication": {"username": "replicator", "password": "test"}},
                 "parameters": {"unix_socket_directories": str(self._directory), "shared_buffers": "16MB", "fsync": "off"},
             },
@@ -115,9 +120,9 @@ def main(options: argparse.Namespace) -> None:
             wait_until(lambda: primary.api("PATCH", "/config", change), HANG_LIMIT_S, "Patroni to accept a setting", every_s=0.5)
             wait_until(lambda: replica.sql("SHOW work_mem") == value, HANG_LIMIT_S, "the replica to apply a setting", every_s=0.5)
 
-        before, = stats(servers, LEADER_LOCK)
+        (before,) = stats(servers, LEADER_LOCK)
         steps = kill_leaders_during(servers, step)
-        after, = stats(servers, LEADER_LOCK)
+        (after,) = stats(servers, LEADER_LOCK)
         assert after == before, f"the primary lost its lock: {LEADER_LOCK} changed from {before} to {after}"
         assert primary.wait_for_role("primary")["timeline"] == 1, "the primary was demoted and promoted again"
         wait_until(lambda: replica.sql("SELECT count(*) FROM steps") == str(steps), HANG_LIMIT_S, "the replica to catch up", every_s=0.5)

@@ -33,8 +33,12 @@ def kazoo() -> Suite:
     # These stop servers, need kazoo's own certificates or reconfig, or connect to fixed addresses.
     left_out = ["TestClientConstructor", "TestReconfig", "TestReadOnlyMode", "TestSSLClient", "update_host_list", "request_queuing"]
     arguments = ["-p", f"{__package__}.kazoo_plugin", "--pyargs", *(f"kazoo.tests.test_{topic}" for topic in KAZOO_TOPICS.split())]
-    return Suite(packages.python_with(DEPENDENCIES / "kazoo/requirements.txt"), arguments, left_out,
-                 {"ZK_SERVER": "{server}", "PYTHONPATH": str(REPOSITORY / "jepsen-style-tests")})
+    return Suite(
+        packages.python_with(DEPENDENCIES / "kazoo/requirements.txt"),
+        arguments,
+        left_out,
+        {"ZK_SERVER": "{server}", "PYTHONPATH": str(REPOSITORY / "jepsen-style-tests")},
+    )
 
 
 def tooz() -> Suite:

@@ -32,8 +32,14 @@ def suite_server(options: argparse.Namespace, reap_interval_ms: int = DEFAULT_RE
     if options.reference:
         properties = {"znode.container.checkIntervalMs": reap_interval_ms, "zookeeper.DigestAuthenticationProvider.superDigest": SUPER_DIGEST}
         return Reference(maven_class_path(), properties, {"tickTime": MIN_SESSION_TIMEOUT_MS // 2})
-    return ListeningCluster(size=1, flags=(f"--zookeeper-min-session-timeout={MIN_SESSION_TIMEOUT_MS}ms",
-                                           f"--zookeeper-reap-interval={reap_interval_ms}ms", f"--zookeeper-super-digest={SUPER_DIGEST}"))
+    return ListeningCluster(
+        size=1,
+        flags=(
+            f"--zookeeper-min-session-timeout={MIN_SESSION_TIMEOUT_MS}ms",
+            f"--zookeeper-reap-interval={reap_interval_ms}ms",
+            f"--zookeeper-super-digest={SUPER_DIGEST}",
+        ),
+    )
 
 
 def ensemble(options: argparse.Namespace) -> Servers:

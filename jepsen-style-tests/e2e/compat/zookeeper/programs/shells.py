@@ -51,8 +51,11 @@ JAVA_SESSION = [
 ]
 # zkCli prints these from another thread, so they may appear in the middle of a command's output.
 EVENT = re.compile(r"\nWATCHER::\n|\nWatchedEvent state:\S+ type:(\w+) path:(\S+)\n")
-JAVA_EVENTS = {("None", "null"), ("DataWatchRemoved", "/app"),
-               *(("NodeDeleted", f"/app{child}") for child in ("", "/container", "/job-0000000000", "/owner", "/ttl"))}
+JAVA_EVENTS = {
+    ("None", "null"),
+    ("DataWatchRemoved", "/app"),
+    *(("NodeDeleted", f"/app{child}") for child in ("", "/container", "/job-0000000000", "/owner", "/ttl")),
+}
 
 # Each of these runs in a session of its own.
 C_COMMANDS = [
@@ -77,7 +80,7 @@ def check_java_shell(servers: Servers) -> None:
     for line, pattern in JAVA_SESSION:
         match = re.search(pattern, rest, re.MULTILINE | re.DOTALL)
         assert match, f"zkCli's output for `{line}` does not match {pattern}:\n{output}"
-        rest = rest[match.end():]
+        rest = rest[match.end() :]
 
 
 def check_c_shell(servers: Servers) -> None:

@@ -21,6 +21,7 @@ LOG_TAIL_CHARACTERS = 5000
 
 def skips_if_unavailable(main: Callable[..., int | None]) -> Callable[..., int | None]:
     """Makes a test's `main` report a skip when it raises UnavailableError."""
+
     @functools.wraps(main)
     def wrapped(*arguments: Any) -> int | None:
         try:
@@ -28,6 +29,7 @@ def skips_if_unavailable(main: Callable[..., int | None]) -> Callable[..., int |
         except UnavailableError as error:
             print(f"SKIPPED: {main.__module__}: {error}")
             return SKIPPED
+
     return wrapped
 
 
@@ -57,9 +59,13 @@ class Workspace(contextlib.ExitStack):
         """Starts a process in the directory, with its output in NAME.log. `options` are those of Popen."""
         with open(self.directory / f"{name}.log", "ab") as log:
             process = subprocess.Popen(
-                ["setpriv", "--pdeathsig", "KILL", "--", *command], cwd=self.directory, text=True, start_new_session=True,
+                ["setpriv", "--pdeathsig", "KILL", "--", *command],
+                cwd=self.directory,
+                text=True,
+                start_new_session=True,
                 env={**os.environ, **(environment or {}), VARIABLE: str(self.directory)},
-                **{"stdin": subprocess.DEVNULL, "stdout": log, "stderr": log, **options})
+                **{"stdin": subprocess.DEVNULL, "stdout": log, "stderr": log, **options},
+            )
         self.callback(process.wait)
         self.callback(process.kill)
         return process

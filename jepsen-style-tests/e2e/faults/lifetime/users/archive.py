@@ -21,9 +21,17 @@ class Archive(User):
     def start(self) -> None:
         """Starts the agent of the installed release."""
         root = {name: value for name, value in self.fleet.environment.items() if name != "ETCDCTL_ENDPOINTS"}
-        self._agent = self._running.enter_context(Agent(
-            self.admin.archive, [f"https://{endpoint}" for endpoint in self.fleet.client_endpoints], "--interval=1s", "--snapshot-every=45s", "--keep=90s",
-            environment=root, program=self.fleet.ctl))
+        self._agent = self._running.enter_context(
+            Agent(
+                self.admin.archive,
+                [f"https://{endpoint}" for endpoint in self.fleet.client_endpoints],
+                "--interval=1s",
+                "--snapshot-every=45s",
+                "--keep=90s",
+                environment=root,
+                program=self.fleet.ctl,
+            )
+        )
 
     def upgrade(self) -> None:
         self._stop()
@@ -31,8 +39,10 @@ class Archive(User):
 
     def wait_working(self, since_s: float) -> None:
         since = time.time() - (self.clock() - since_s)
-        self.admin.until(lambda: self._agent.metrics().get("restorable_timestamp_seconds", 0) > since,
-                         lambda: f"the backup agent to catch up; its log ends with\n{self._agent.log()[-1500:]}")
+        self.admin.until(
+            lambda: self._agent.metrics().get("restorable_timestamp_seconds", 0) > since,
+            lambda: f"the backup agent to catch up; its log ends with\n{self._agent.log()[-1500:]}",
+        )
 
     def catch_up(self) -> None:
         """Blocks until the archive can restore everything that has happened so far."""

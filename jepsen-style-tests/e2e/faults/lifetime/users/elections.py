@@ -39,8 +39,10 @@ class Elections(User):
 
     def wait_working(self, since_s: float) -> None:
         for program in self.programs:
-            self.admin.until(lambda one=program: any(at_s > since_s and text.startswith("wrote") for at_s, text in one.lines[-50:]),
-                             f"the candidate in {program.name} to lead and write")
+            self.admin.until(
+                lambda one=program: any(at_s > since_s and text.startswith("wrote") for at_s, text in one.lines[-50:]),
+                f"the candidate in {program.name} to lead and write",
+            )
 
     def before_rollback(self) -> None:
         assert self._witness is not None

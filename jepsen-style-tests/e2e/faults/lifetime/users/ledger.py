@@ -71,14 +71,16 @@ class Ledger(User):
         self._writes = [Operation(key, 0, self.clock(), math.inf) for key in self._hot]
         pairs = sorted((self.cold | {key: self._value(key, 0) for key in self._hot}).items())
         for first in range(0, len(pairs), 10):
-            puts = [{"request_put": {"key": key.encode(), "value": value}} for key, value in pairs[first:first + 10]]
+            puts = [{"request_put": {"key": key.encode(), "value": value}} for key, value in pairs[first : first + 10]]
             self._call_until_answered(lambda these=puts: self._writer.call("KV.Txn", success=these))
         self._repeat(self._write, WRITE_EVERY_S)
         self._repeat(self._list_elsewhere, LIST_EVERY_S)
 
     def wait_working(self, since_s: float) -> None:
-        self.admin.until(lambda: any(since_s < write.called_s and write.returned_s < math.inf for write in self._writes[-10:]),
-                         lambda: f"a write of the ledger; the last error was: {self._writer.error}")
+        self.admin.until(
+            lambda: any(since_s < write.called_s and write.returned_s < math.inf for write in self._writes[-10:]),
+            lambda: f"a write of the ledger; the last error was: {self._writer.error}",
+        )
         self.admin.until(lambda: self._lists_s and self._lists_s[-1] > since_s, lambda: f"a list of the ledger; the last error was: {self._lister.error}")
 
     def read_through(self, address: str) -> None:
@@ -89,8 +91,10 @@ class Ledger(User):
 
     def check(self, rollbacks: Sequence[Rollback]) -> Mapping[str, Outcome]:
         reads = list(self._reads)  # before the writes, so that each value's write is among them
-        return {"ledger: only a restore or a recovery undoes an acknowledged write": check_ledger(list(self._writes), reads, rollbacks),
-                "ledger: paged lists are complete and intact": outcome(self._wrong, len(self._lists_s), "lists")}
+        return {
+            "ledger: only a restore or a recovery undoes an acknowledged write": check_ledger(list(self._writes), reads, rollbacks),
+            "ledger: paged lists are complete and intact": outcome(self._wrong, len(self._lists_s), "lists"),
+        }
 
     def __exit__(self, *failure: object) -> None:
         super().__exit__(*failure)
@@ -108,8 +112,11 @@ class Ledger(User):
         self._writes.append(Operation(key, number, called_s, math.inf))
         value = self._value(key, number)
         # The comparison keeps a write that has timed out from overwriting a later one. The previous value shows any loss before it is hidden.
-        response = self._writer.call("KV.Txn", compare=[{"key": key.encode(), "target": "VALUE", "result": "LESS", "value": value[:DIGITS]}],
-                                     success=[{"request_put": {"key": key.encode(), "value": value, "prev_kv": True}}])
+        response = self._writer.call(
+            "KV.Txn",
+            compare=[{"key": key.encode(), "target": "VALUE", "result": "LESS", "value": value[:DIGITS]}],
+            success=[{"request_put": {"key": key.encode(), "value": value, "prev_kv": True}}],
+        )
         if response is not None and response.succeeded:
             self._writes[-1] = Operation(key, number, called_s, self.clock())
             self._note_read(key, response.responses[0].response_put.prev_kv.value, called_s)

@@ -38,8 +38,19 @@ class Rollouts(User):
     def start(self) -> None:
         self.admin.repeat("config", "publish", self._write_version(False))
         for instance in INSTANCES:
-            self._launch(instance, [self._ctl, "config", "render", CONFIG, f"--instance={instance}", f"--to={self._folder}/{instance}.json",
-                                    '--reload=grep -q works "$1"', f"--cache-dir={self._folder}/{instance}.cache"])
+            self._launch(
+                instance,
+                [
+                    self._ctl,
+                    "config",
+                    "render",
+                    CONFIG,
+                    f"--instance={instance}",
+                    f"--to={self._folder}/{instance}.json",
+                    '--reload=grep -q works "$1"',
+                    f"--cache-dir={self._folder}/{instance}.cache",
+                ],
+            )
         self._repeat(self._roll_out, 0.5)
 
     def wait_working(self, since_s: float) -> None:
@@ -89,8 +100,11 @@ class Mirror(User):
         self.admin.until(lambda: any(float(value) > since_s for value in self._stored().values()), "a new key in the watched prefix", 0.4)
         self._comparisons += 1
         try:
-            self.admin.until(lambda: (stored := self._stored()) and stored == _rendered(self._path).get("keys"),
-                             lambda: f"the rendered file to equal the prefix: it has {_rendered(self._path)}, and the store {self._stored()}", 0.4)
+            self.admin.until(
+                lambda: (stored := self._stored()) and stored == _rendered(self._path).get("keys"),
+                lambda: f"the rendered file to equal the prefix: it has {_rendered(self._path)}, and the store {self._stored()}",
+                0.4,
+            )
         except TimeoutError as error:
             self._violations.append((self.clock(), str(error)))
             raise
@@ -110,6 +124,10 @@ class Mirror(User):
     def _change(self) -> None:
         number = next(self._numbers)
         key = f"mirror/kept-{number}" if number % MIRRORED_KEYS == 0 else f"mirror/{number:08}"  # few stay, so that a missed put stays visible
-        self._ask("kv/txn", success=[
-            {"request_delete_range": {"key": encoded("mirror/"), "range_end": encoded(f"mirror/{number - MIRRORED_KEYS:08}")}},
-            {"request_put": {"key": encoded(key), "value": encoded(str(self.clock()))}}])
+        self._ask(
+            "kv/txn",
+            success=[
+                {"request_delete_range": {"key": encoded("mirror/"), "range_end": encoded(f"mirror/{number - MIRRORED_KEYS:08}")}},
+                {"request_put": {"key": encoded(key), "value": encoded(str(self.clock()))}},
+            ],
+        )

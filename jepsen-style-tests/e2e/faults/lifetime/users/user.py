@@ -67,19 +67,22 @@ class User(contextlib.AbstractContextManager):
 
     def _repeat(self, work: Callable[[], object], pause_s: float) -> None:
         """Calls `work` again and again on a thread of its own."""
+
         def loop() -> None:
             try:
                 while not self._ending.wait(pause_s):
                     work()
             except Exception:
                 self._crash = traceback.format_exc()
+
         self._threads.append(threading.Thread(target=loop, daemon=True))
         self._threads[-1].start()
 
     def _run_ctl(self, *words: str) -> Done:
         """Runs conclavectl as the user, on any thread. A command that hangs counts as a crash of the client."""
-        with subprocess.Popen([self._ctl, *words], env=self.environment, text=True, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                              stderr=subprocess.STDOUT) as process:
+        with subprocess.Popen(
+            [self._ctl, *words], env=self.environment, text=True, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT
+        ) as process:
             for _ in range(3 * HANG_LIMIT_S):
                 with contextlib.suppress(subprocess.TimeoutExpired):
                     output = process.communicate(timeout=1)[0]

@@ -29,8 +29,11 @@ class Workloads(User):
 
     def start(self) -> None:
         if self._load is None:
-            self._load = self._running.enter_context(Load(self._program, self.fleet.client_endpoints, workloads_of(self._program), next(self._seeds),
-                                                          self.admin.trial.options.rate, Recoveries((), 0)))
+            self._load = self._running.enter_context(
+                Load(
+                    self._program, self.fleet.client_endpoints, workloads_of(self._program), next(self._seeds), self.admin.trial.options.rate, Recoveries((), 0)
+                )
+            )
             self._load.began, self._began_s = time.monotonic() - self.clock(), self.clock()
 
     def wait_working(self, since_s: float) -> None:

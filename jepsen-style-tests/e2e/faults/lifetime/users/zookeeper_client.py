@@ -77,9 +77,16 @@ def release(client: KazooClient, prefix: str) -> None:
 
 def main(name: str) -> None:
     forever = {"max_tries": -1, "max_delay": 1}
-    client = KazooClient(os.environ["CONCLAVE_ZOOKEEPER"], SESSION_TIMEOUT_S, connection_retry=KazooRetry(**forever),
-                         command_retry=KazooRetry(**forever), use_ssl=True, ca=os.environ["ETCDCTL_CACERT"],
-                         certfile=os.environ["ETCDCTL_CERT"], keyfile=os.environ["ETCDCTL_KEY"])
+    client = KazooClient(
+        os.environ["CONCLAVE_ZOOKEEPER"],
+        SESSION_TIMEOUT_S,
+        connection_retry=KazooRetry(**forever),
+        command_retry=KazooRetry(**forever),
+        use_ssl=True,
+        ca=os.environ["ETCDCTL_CACERT"],
+        certfile=os.environ["ETCDCTL_CERT"],
+        keyfile=os.environ["ETCDCTL_KEY"],
+    )
     client.start_async().wait()
     for number in itertools.count():
         try:

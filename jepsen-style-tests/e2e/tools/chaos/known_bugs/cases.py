@@ -73,16 +73,26 @@ def install(case: str, fixed: bool) -> dict[str, str]:
 def run(case: str, fixed: bool, seed: int, variables: dict[str, str], reports: str | None) -> Result:
     """Runs a scenario, and prints its verdict."""
     name = f"{case}{'-twin' if fixed else ''}-{seed}"
-    command = [CHAOS, "run", f"--scenario={HERE / case}.yaml", f"--env=FIXED={fixed:d}", f"--seed={seed}", "--fail-fast", "--reduce-time=0",
-               "--result=result.json", *(["--report=report.html", "--history=saved"] if reports else [])]
+    command = [
+        CHAOS,
+        "run",
+        f"--scenario={HERE / case}.yaml",
+        f"--env=FIXED={fixed:d}",
+        f"--seed={seed}",
+        "--fail-fast",
+        "--reduce-time=0",
+        "--result=result.json",
+        *(["--report=report.html", "--history=saved"] if reports else []),
+    ]
     if case == "patroni" and not fixed:
         command.append("--faults=kill-program-parent")  # without a watchdog, PostgreSQL then remains a primary
     with tempfile.TemporaryDirectory() as folder:
         if case == "patroni" and os.geteuid() == 0:
             shutil.chown(folder, UNPRIVILEGED_USER)
             command = ["setpriv", f"--reuid={UNPRIVILEGED_USER}", "--regid=nogroup", "--clear-groups", "env", "-u", "TMPDIR", f"HOME={folder}", *command]
-        done = subprocess.run(command, cwd=folder, env=os.environ | variables, stdin=subprocess.DEVNULL,
-                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
+        done = subprocess.run(
+            command, cwd=folder, env=os.environ | variables, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False
+        )
         if reports:
             pathlib.Path(folder, "output.txt").write_text(done.stdout)
             shutil.copytree(folder, f"{reports}/{name}", dirs_exist_ok=True)
@@ -107,8 +117,10 @@ def main(options: argparse.Namespace) -> int:
         print(f"SKIPPED: {error}")
         return SKIPPED
     with concurrent.futures.ThreadPoolExecutor(options.jobs) as pool:
-        runs = {(case, fixed): [pool.submit(run, case, fixed, seed, variables, options.reports) for seed in options.seeds]
-                for (case, fixed), variables in installed.items()}
+        runs = {
+            (case, fixed): [pool.submit(run, case, fixed, seed, variables, options.reports) for seed in options.seeds]
+            for (case, fixed), variables in installed.items()
+        }
     for (case, fixed), futures in runs.items():
         results = [future.result() for future in futures]
         if fixed:
