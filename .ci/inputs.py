@@ -129,12 +129,14 @@ class Inputs:
         return bool(test.command) and test.command[0].startswith(self._build + os.sep)
 
     def _files_of_compiled(self, test: Test, named: list[str]) -> set[str]:
-        if READS_CHECKOUT in pathlib.Path(test.command[0]).read_bytes():
+        program = pathlib.Path(test.command[0]).read_bytes()
+        if READS_CHECKOUT in program:
             files = set(self._files)
         else:
             folder = os.path.relpath(test.directory, self._build) + "/"
             files = {path for path in self._files if path.startswith(folder) and not BUILD_INPUT.match(path)}
         files |= set(shared_libraries(test.command[0]))
+        files |= set(map(os.fsdecode, re.findall(re.escape(os.fsencode(self._build)) + rb"/bin/[\w./-]+", program)))  # programs that it starts
         if "e2e" in test.labels:  # it starts servers through conclave-cluster
             files |= self._programs_in(f"{self._build}/bin", named[1:])
             files |= {path for path in self._python if path.startswith(f"{TESTS_ROOT}/tools/")}

@@ -22,7 +22,7 @@ FILES = {
     ".gitignore": "/build/\n",
     "run": SCRIPT,
     "build/release/bin/conclave": "server",
-    "build/release/bin/wal_test": SCRIPT,
+    "build/release/bin/wal_test": SCRIPT + "# ROOT/build/release/bin/conclave-wal\n",
     "build/release/bin/pages_test": SCRIPT + "# _ZN8conclave10SourcePathB5cxx11E\n",
     "build/release/bin/stress": SCRIPT,
     "cmake/tsan.supp": "",
@@ -68,9 +68,9 @@ class RecordsTest(unittest.TestCase):
 
     def clone(self, name):
         self.root = self.outside / name
-        for path, text in (FILES | {"build/release/CTestTestfile.cmake": DECLARATIONS.replace("ROOT", str(self.root))}).items():
+        for path, text in (FILES | {"build/release/CTestTestfile.cmake": DECLARATIONS}).items():
             (self.root / path).parent.mkdir(parents=True, exist_ok=True)
-            (self.root / path).write_text(text)
+            (self.root / path).write_text(text.replace("ROOT", str(self.root)))
             (self.root / path).chmod(0o755)
         (self.root / "build/release/raft/wal").mkdir(parents=True)
         shutil.copy(ROOT / "CMakePresets.json", self.root)
@@ -93,6 +93,7 @@ class RecordsTest(unittest.TestCase):
         for path, repeated in (
             ("build/release/bin/wal_test", {"wal_test"}),
             ("build/release/bin/conclave", SCRIPTS | {"stress"}),
+            ("build/release/bin/conclave-wal", SCRIPTS | {"stress", "wal_test"}),
             ("cmake/tsan.supp", ALL - {"stress"}),
             ("cmake/test_costs.txt", set()),
             ("raft/wal/golden.txt", ALL - {"stress"}),

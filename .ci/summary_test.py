@@ -52,8 +52,8 @@ class SummaryTest(unittest.TestCase):
             ("print('done')", 1, 0, 1),
             ("print('[  PASSED  ] 1234 tests.')", "1,234", 0, 1),
             (UNITTEST, 1, 0, 1),
-            ("print('seeds                  100')", 1, 100, 1),
-            ("print('[  PASSED  ] 7 tests.\\nseeds                  100'); raise SystemExit(1)", 0, 0, 0),
+            ("print('  PASS                 100')", 1, 100, 1),
+            ("print('[  PASSED  ] 7 tests.\\n  PASS                 100'); raise SystemExit(1)", 0, 0, 0),
         ):
             with self.subTest(script=script):
                 self.assertIn(f"Passed: {cases} test cases and {seeds} simulator seeds, in {entries} of 1 ", summarise(script)[1])

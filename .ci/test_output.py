@@ -6,7 +6,7 @@ import re
 SKIP = re.compile(r"^SKIPPED: (.+)$|^\[  SKIPPED \] (\S+) \(\d+ ms\)$|^OK \(.*\b(skipped=\d+)", re.MULTILINE)
 GOOGLETEST = re.compile(r"^\[  PASSED  \] (\d+) tests?\.$", re.MULTILINE)
 UNITTEST = re.compile(r"^Ran (\d+) tests? in \S+\n\nOK(?: \(.*\bskipped=(\d+))?", re.MULTILINE)
-SEEDS = re.compile(r"^seeds {2,}(\d+)$", re.MULTILINE)  # a row of conclave-sim's summary
+SEEDS = re.compile(r"^  PASS {2,}(\d+)$", re.MULTILINE)  # a row of conclave-sim's summary
 
 
 def skips(output: str) -> list[str]:
