@@ -19,6 +19,7 @@ from collections.abc import Iterable
 
 TESTS_ROOT = "jepsen-style-tests"
 CATALOGUE = f"{TESTS_ROOT}/e2e/catalogue.py"
+RUNNER = f"{TESTS_ROOT}/e2e/runner.py"
 SCENARIO_LIST = f"{TESTS_ROOT}/tools/chaos/catalogue.py"
 IMPORT_ROOTS = (TESTS_ROOT, f"{TESTS_ROOT}/tools", "packaging", ".")
 
@@ -31,7 +32,8 @@ SUITE = re.compile(rf"{TESTS_ROOT}/(benchmarks|e2e/[^/]+/[^/]+)")
 # The commit (cmake/write_version.cmake) and the linker's build ID change with every commit, and affect no test.
 COMMIT_BYTES = (re.compile(rb"conclave-commit:.{16}", re.DOTALL), re.compile(rb"\x04\0\0\0\x14\0\0\0\x03\0\0\0GNU\0.{20}", re.DOTALL))
 READS_CHECKOUT = b"conclave10SourcePath"  # the symbol of base/source_path.h
-SETTINGS = ("CONCLAVE_TEST_SCALE", "CONCLAVE_CLUSTER_PROGRAM")
+# The caller's variables that change what a test checks.
+SETTINGS = re.compile(r"(CONCLAVE|E2E|GTEST)_|\w+SAN_OPTIONS$|LD_PRELOAD$|PYTHONOPTIMIZE$")
 
 
 @dataclasses.dataclass(frozen=True)
@@ -111,7 +113,18 @@ class Inputs:
 
     def fingerprint(self, test: Test) -> str:
         """Returns the hash of the test's inputs as they are now."""
-        settings = [f"{name}={os.environ[name]}" for name in SETTINGS if name in os.environ]
+        words, files = self._inputs(test)
+        facts = [test.name, *words, installed_packages(), *sorted(f"{os.path.relpath(path)} {hash_file(path)}" for path in files)]
+        return hashlib.sha256("\n".join(facts).replace(os.getcwd(), "").encode()).hexdigest()
+
+    def edited_since(self, test: Test, time_ns: int) -> bool:
+        """Returns true if an input outside the builds was written since then, even with the same content. The builds may lack that edit."""
+        sources = (path for path in self._inputs(test)[1] if not os.path.relpath(path).startswith("build/"))
+        return any(os.path.exists(path) and os.stat(path).st_ctime_ns > time_ns for path in sources)
+
+    def _inputs(self, test: Test) -> tuple[list[str], set[str]]:
+        """Returns the words of the test's declaration, and its files."""
+        settings = sorted(f"{name}={value}" for name, value in os.environ.items() if SETTINGS.match(name))
         words = [*test.command, *test.environment, *settings]
         # Such as the program, a sanitizer's suppressions and a file of seeds.
         named = [path for word in words for path in re.split("[=:]", word) if path.startswith(os.getcwd() + os.sep)]
@@ -122,8 +135,7 @@ class Inputs:
             entry = catalogue_entry(test.name)
             words += [*entry.values(), *catalogue_entry(entry.get("without", "")).values()]
             files |= self._programs_in(f"{self._build}/bin", named) | self._files_of_script(test, entry)
-        facts = [test.name, *words, installed_packages(), *sorted(f"{os.path.relpath(path)} {hash_file(path)}" for path in files)]
-        return hashlib.sha256("\n".join(facts).replace(os.getcwd(), "").encode()).hexdigest()
+        return words, files
 
     def _is_compiled(self, test: Test) -> bool:
         return bool(test.command) and test.command[0].startswith(self._build + os.sep)
@@ -152,8 +164,12 @@ class Inputs:
         start = self._modules_named(entry.get("module", "").replace("/", "."))
         if "conclave-chaos" in entry.get("programs", "").split():
             start |= {SCENARIO_LIST} & self._python
-        if not start or test.labels & {"packaging", "unit"}:  # these install, build or scan the checkout
+        if "unit" in test.labels:  # some scan the checkout and the catalogue
+            return {*self._files, CATALOGUE}
+        if not start or "packaging" in test.labels:  # these install or build the checkout
             return set(self._files)
+        if RUNNER in self._python:
+            start |= {path for name in names_in(RUNNER) for path in self._modules_named(name) if suite_of(path)}
         reached = self._reach(start)
         pages = tuple(name.rpartition("*")[2] for path in reached for name in names_in(path) if name.endswith(".md"))
 

@@ -176,13 +176,18 @@ class Checks:
             if content_of(path) == self._contents[path]:  # or else it was edited during the check
                 records.add(self._contents[path])
 
+    def _forget(self, records: lint_memory.Records, paths: Iterable[str]) -> None:
+        """A file that has passed can fail after a change to another file."""
+        for path in paths:
+            records.remove(self._contents[path])
+
     def alone(self, paths: list[str]) -> str:
         records = lint_memory.Records("alone", lint_memory.version_of(*os.environ.get("CXX", "c++").split(), "--version"), again=self._again)
         chosen = self._unknown(paths, records, self._trusted_alone)
         print(f"lint: compiling {len(chosen)} of {len(paths)} C++ files alone", flush=True)
         findings = ""
         for covered, output in compile_alone(self._build, chosen) if chosen else ():
-            self._record(records, () if output else covered)
+            (self._forget if output else self._record)(records, covered)
             findings += output
         return findings
 
@@ -193,5 +198,6 @@ class Checks:
         results = list(in_parallel(functools.partial(tidy_unit, records, set(chosen)), self._build.units_for(chosen))) if chosen else []
         # A header can pass in one unit and fail in another, which instantiates its templates.
         failed = {path for covered, output in results if output for path in covered}
+        self._forget(records, failed & self._contents.keys())
         self._record(records, {path for covered, _ in results for path in covered} - failed)
         return "".join(output for _, output in results)

@@ -53,6 +53,9 @@ class Records:
     def has(self, content: str) -> bool:
         return not self._again and (folder() / digest(self._tool, content)).exists()
 
+    def remove(self, content: str) -> None:
+        (folder() / digest(self._tool, content)).unlink(missing_ok=True)
+
     def add(self, content: str) -> None:
         folder().mkdir(parents=True, exist_ok=True)
         (folder() / digest(self._tool, content)).touch()

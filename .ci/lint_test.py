@@ -348,6 +348,14 @@ class RecordsTest(Checkout):
         self.passes("--changed")
         self.fails("landed.cc:5:10")
 
+    def test_a_failure_removes_the_record_of_an_unchanged_file(self):
+        write({"a.h": "struct Needed {};\n", "a.cc": '#include <stddef.h>\n#include "a.h"\nNeeded needed;\n'})
+        self.passes("--changed")
+        write({"a.h": "\n"})
+        self.passes("--changed")
+        self.fails("a.cc does not compile alone", "--again")
+        self.fails("a.cc does not compile alone", "--changed")
+
     def test_changed_with_again_ignores_the_records_and_keeps_the_baseline(self):
         write({"a.cc": MOVED})
         self.passes("--changed")

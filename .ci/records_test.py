@@ -7,7 +7,9 @@ import shutil
 import subprocess
 import sys
 import tempfile
+import time
 import unittest
+from unittest import mock
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 E2E = "jepsen-style-tests/e2e"
@@ -34,6 +36,8 @@ FILES = {
     "client/python/conclave.py": "",
     "jepsen-style-tests/tools/chaos/catalogue.py": 'OWN = "crash/scenario.py"\n',
     f"{E2E}/catalogue.py": CATALOGUE,
+    f"{E2E}/runner.py": "import e2e.support.old_kernel\n",
+    f"{E2E}/support/old_kernel.py": "",
     f"{E2E}/api/auth/users_test.py": "from e2e.support import tool\n",
     f"{E2E}/api/auth/roles_test.py": "",
     f"{E2E}/api/auth/cases/first.py": "",
@@ -64,6 +68,7 @@ class RecordsTest(unittest.TestCase):
     def setUp(self):
         self.outside = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         (self.outside / "orders").mkdir()
+        self.enterContext(mock.patch.dict(os.environ, TESTS_BEGAN_NS=""))
         self.clone("first")
 
     def clone(self, name):
@@ -107,6 +112,7 @@ class RecordsTest(unittest.TestCase):
             (f"{E2E}/api/auth/cases/first.py", WHOLE_TREE | {"auth"}),
             (f"{E2E}/support/shell.py", WHOLE_TREE | {"auth"}),
             (f"{E2E}/faults/crash/scenario.py", WHOLE_TREE | {"crash"}),
+            (f"{E2E}/support/old_kernel.py", WHOLE_TREE | SCRIPTS),
             (f"{E2E}/catalogue.py", set()),
         ):
             with self.subTest(path):
@@ -135,8 +141,29 @@ class RecordsTest(unittest.TestCase):
         self.assertEqual({"auth"}, self.ran())
 
     def test_a_test_whose_input_changed_while_it_ran_is_not_recorded(self):
-        self.ran("-R", "guide|auth", guide=f"echo changed >{self.root}/docs/guide.md")
-        (self.root / "docs/guide.md").write_text("")
+        self.ran("-R", "guide|auth", guide=f"echo changed >{self.root}/docs/guide.md; : >{self.root}/docs/guide.md")
+        self.assertEqual({"guide"}, self.ran("-R", "guide|auth"))
+
+    def test_an_edit_after_the_start_of_the_build_prevents_a_record_but_a_new_program_does_not(self):
+        os.environ["TESTS_BEGAN_NS"] = str(time.time_ns())
+        time.sleep(0.05)  # the clock of files is coarse
+        (self.root / "docs/guide.md").write_text("changed")
+        (self.root / "build/release/bin/conclave").write_text("built")
+        self.ran("-R", "guide|auth")
+        self.assertEqual({"guide"}, self.ran("-R", "guide|auth"))
+
+    def test_a_pass_with_other_sanitizer_options_does_not_count(self):
+        with mock.patch.dict(os.environ, ASAN_OPTIONS="detect_leaks=0"):
+            self.ran("-R", "wal")
+        self.assertEqual({"wal_test"}, self.ran("-R", "wal"))
+        with mock.patch.dict(os.environ, EDITOR="other"):
+            self.assertEqual(set(), self.ran("-R", "wal"))
+
+    def test_a_unit_test_in_python_depends_on_the_whole_catalogue(self):
+        with (self.root / "build/release/CTestTestfile.cmake").open("a") as file:
+            file.write("set_tests_properties(guide PROPERTIES LABELS unit)\n")
+        self.ran("-R", "guide|auth")
+        (self.root / E2E / "catalogue.py").write_text(CATALOGUE + 'del TESTS["crash"]\n')
         self.assertEqual({"guide"}, self.ran("-R", "guide|auth"))
 
     def test_selecting_no_test_fails(self):

@@ -5,6 +5,7 @@ It uses the real CTest and the rules of cmake/tests.cmake, and stubs for all oth
 """
 
 import collections
+import fcntl
 import os
 import pathlib
 import shutil
@@ -120,6 +121,11 @@ class TiersTest(unittest.TestCase):
     def test_a_wrong_argument_runs_nothing(self):
         self.assertIn("tier 3 has no group 'model'", self.expect("--full timing model", 1, []))
         self.assertIn("--again needs", self.expect("--quick --again", 1, []))
+
+    def test_a_second_run_in_the_checkout_is_rejected(self):
+        with (self.root / "build/test.lock").open("w") as lock:
+            fcntl.flock(lock, fcntl.LOCK_EX)
+            self.assertIn("another run of scripts/test", self.expect("--full models", 1, []))
 
     def test_a_label_after_full_is_no_group(self):
         self.expect("--full --label sim", 0, ["release:sim_fixed", "release:sim_fresh"])

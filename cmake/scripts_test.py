@@ -81,13 +81,16 @@ class CompileTest(InFolder):
         self.assertIn("/var/lib/dpkg/status", self.execute("ninja", "-C", "three", "-t", "deps").stdout)
 
     def test_a_clone_at_another_path_shares_joined_objects_until_a_source_changes(self):
+        plain = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         for compiler, flags in (("clang++-19", "-Xclang -fno-pch-timestamp"), ("g++", "")):
-            for clone, status in (("one", 3), ("a/longer path", 3), ("three", 4)):
-                root = self.folder / compiler / clone
+            for clone, status in (("with space", 3), ("one", 3), ("a/longer-path", 3), ("three", 4)):
+                root = plain / compiler / clone
                 (root / "src").mkdir(parents=True)
                 (root / "CMakeLists.txt").write_text(
                     "cmake_minimum_required(VERSION 3.25)\nproject(p CXX)\nadd_executable(a src/a.cc src/b.cc)\n"
                     "set_target_properties(a PROPERTIES UNITY_BUILD ON)\ntarget_precompile_headers(a PRIVATE <stdio.h>)\n"
+                    "target_include_directories(a PRIVATE ${PROJECT_SOURCE_DIR})\n"
+                    'target_compile_options(a PRIVATE "-fmacro-prefix-map=${PROJECT_SOURCE_DIR}/=")\n'
                 )
                 (root / "src/a.cc").write_text("int F();\nint main() { puts(__FILE__); return F(); }")
                 (root / "src/b.cc").write_text(f"int F() {{ return {status}; }}")
@@ -99,7 +102,7 @@ class CompileTest(InFolder):
                 time.sleep(1.1)
                 self.execute("ccache", "--zero-stats")
                 self.execute("ninja", "-C", build)
-                self.assertEqual("direct_cache_hit\t1" in self.execute("ccache", "--print-stats").stdout, clone == "a/longer path")
+                self.assertEqual("direct_cache_hit\t1" in self.execute("ccache", "--print-stats").stdout, clone == "a/longer-path")
                 done = self.execute(build / "a", check=False)
                 self.assertEqual((done.returncode, done.stdout), (status, "src/a.cc\n"))
                 self.assertIn("no work to do", self.execute("ninja", "-C", build).stdout)

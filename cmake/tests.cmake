@@ -23,7 +23,11 @@ if(PROJECT_IS_TOP_LEVEL)
   add_custom_target(main_tests)
 
   # Most tests of real processes wait, so scripts/test runs more tests than there are cores. These slots limit the others.
-  cmake_host_system_information(RESULT CONCLAVE_BUSY_SLOTS QUERY NUMBER_OF_LOGICAL_CORES)
+  include(ProcessorCount)
+  ProcessorCount(CONCLAVE_BUSY_SLOTS)
+  if(CONCLAVE_BUSY_SLOTS GREATER 4)  # as in scripts/test
+    set(CONCLAVE_BUSY_SLOTS 4)
+  endif()
   math(EXPR CONCLAVE_BUSY_SLOTS "${CONCLAVE_BUSY_SLOTS} + 1")
   set(CTEST_RESOURCE_SPEC_FILE "${PROJECT_BINARY_DIR}/test-resources.json")
   file(CONFIGURE OUTPUT "${CTEST_RESOURCE_SPEC_FILE}" CONTENT
