@@ -37,8 +37,8 @@ BUILDS = {
 }
 CHECKS = [".ci/tidy", ".ci/a_test.py", ".ci/lint"]
 STEPS = [*CHECKS, "scripts/test-on-debian-13", "scripts/test-on-conda", "build/asan/bin/conclave-sim", "build/release/bin/conclave-sim"]
-TIER_2_SANITIZED = ["asan:engine_test", "tsan:net_test", "tsan:client_stress"]
-TIER_2_PLAIN = [*CHECKS, "dev:wal_test", "dev:sim_fixed", "dev:crash", "dev:unlabelled"]
+TIER_2_REMEMBERED = ["dev:unlabelled", "asan:engine_test", "tsan:net_test", "tsan:client_stress"]
+TIER_2_ALWAYS = [*CHECKS, "dev:wal_test", "dev:sim_fixed", "dev:crash"]
 TIER_3_TESTS = [f"{build}:{test}" for build, tests in BUILDS.items() for test in tests if build != "dev" and test != "sim_fixed"]
 PROJECT = f"""cmake_minimum_required(VERSION 3.25)
 project(p NONE)
@@ -90,10 +90,10 @@ class TiersTest(unittest.TestCase):
             self.assertEqual(collections.Counter(ran), collections.Counter((self.root / "build/ran").read_text().split()))
         return done.stdout
 
-    def test_tier_2_omits_only_sanitized_tests_that_have_passed(self):
-        self.expect("--ci", 0, TIER_2_PLAIN + TIER_2_SANITIZED)
-        self.assertIn("Not run again", self.expect("--ci", 0, TIER_2_PLAIN))
-        self.assertNotIn("Not run again", self.expect("--ci --again", 0, TIER_2_PLAIN + TIER_2_SANITIZED))
+    def test_tier_2_always_runs_tier_1_and_the_real_processes(self):
+        self.expect("--ci", 0, TIER_2_ALWAYS + TIER_2_REMEMBERED)
+        self.assertIn("Not run again", self.expect("--ci", 0, TIER_2_ALWAYS))
+        self.assertNotIn("Not run again", self.expect("--ci --again", 0, TIER_2_ALWAYS + TIER_2_REMEMBERED))
 
     def test_a_failure_in_the_background_fails_tier_2(self):
         for fails, step in (
