@@ -49,10 +49,12 @@ class Test:
 
 @functools.cache
 def _hash_version(path: str, _version: tuple[int, int, int]) -> str:
-    content = pathlib.Path(path).read_bytes().replace(os.getcwd().encode(), b"")
+    content = pathlib.Path(path).read_bytes()
     if content.startswith(b"\x7fELF"):
         for pattern in COMMIT_BYTES:
             content = pattern.sub(b"", content)
+    else:  # not in a program, whose debug information names the clone that filled ccache
+        content = content.replace(os.getcwd().encode(), b"")
     return hashlib.sha256(content).hexdigest()
 
 

@@ -123,8 +123,11 @@ class RecordsTest(unittest.TestCase):
         self.assertEqual({"auth"}, self.ran())
 
     def test_records_hold_in_another_clone_unless_they_are_ignored(self):
+        server = b"\x7fELF, compiled in " + bytes(self.root)
+        (self.root / "build/release/bin/conclave").write_bytes(server)
         self.ran()
         self.clone("a/second")
+        (self.root / "build/release/bin/conclave").write_bytes(server)
         self.assertEqual(set(), self.ran())
         self.assertEqual(ALL, set((self.root / "build/report.remembered").read_text().split()))
         self.assertEqual(ALL, self.ran(again=True))
