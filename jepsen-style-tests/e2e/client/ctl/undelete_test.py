@@ -3,6 +3,7 @@
 python3 -m e2e ctl_undelete [unittest's arguments]
 """
 
+import time
 import unittest
 
 from cluster import HANG_LIMIT_S, Binary, Cluster
@@ -112,7 +113,15 @@ class UndeleteTest(unittest.TestCase):
             last = self.store.call("KV.Txn", success=[{"request_put": {"key": b"%d/%d" % (batch, i)}} for i in range(100)])
         self.delete_all()
         self.put({b"other%d" % i: b"" for i in range(50)})
-        self.assertIn("Restored 100 of 100", self.undelete("7/", "--prefix", "--rev", last.header.revision))
+        # The events count against undelete until the member has found the delete in the background. Any other error fails at once.
+        deadline = time.monotonic() + HANG_LIMIT_S
+        while True:
+            done = run_ctl("--endpoints", self.endpoint, "undelete", "7/", "--prefix", "--rev", last.header.revision, check=False)
+            if "database space exceeded; 0 keys were restored" not in done.stderr or time.monotonic() > deadline:
+                break
+            time.sleep(0.1)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        self.assertIn("Restored 100 of 100", done.stdout + done.stderr)
 
     def test_a_value_that_fits_only_a_put_needs_overwrite(self) -> None:
         key = b"k" * 1000  # a transaction has it twice
