@@ -3,10 +3,10 @@
 python3 -m e2e ctl_undelete [unittest's arguments]
 """
 
-import time
+import subprocess
 import unittest
 
-from cluster import HANG_LIMIT_S, Binary, Cluster
+from cluster import HANG_LIMIT_S, Binary, Cluster, wait_until
 from e2e.support import rpc
 from e2e.support.ctl import LONG_TTL_S, run_ctl
 from e2e.support.joining import Nodes
@@ -113,13 +113,13 @@ class UndeleteTest(unittest.TestCase):
             last = self.store.call("KV.Txn", success=[{"request_put": {"key": b"%d/%d" % (batch, i)}} for i in range(100)])
         self.delete_all()
         self.put({b"other%d" % i: b"" for i in range(50)})
-        # The events count against undelete until the member has found the delete in the background. Any other error fails at once.
-        deadline = time.monotonic() + HANG_LIMIT_S
-        while True:
+
+        def attempt() -> subprocess.CompletedProcess | None:
+            """The events count against undelete until the member has found the delete in the background. No other error is retried."""
             done = run_ctl("--endpoints", self.endpoint, "undelete", "7/", "--prefix", "--rev", last.header.revision, check=False)
-            if "database space exceeded; 0 keys were restored" not in done.stderr or time.monotonic() > deadline:
-                break
-            time.sleep(0.1)
+            return None if "database space exceeded; 0 keys were restored" in done.stderr else done
+
+        done = wait_until(attempt, HANG_LIMIT_S, "undelete is no longer rejected for space")
         self.assertEqual(done.returncode, 0, done.stderr)
         self.assertIn("Restored 100 of 100", done.stdout + done.stderr)
 
