@@ -62,8 +62,19 @@ def is_stored() -> bool:
     return (lint_memory.folder() / BASELINE).exists()
 
 
-def stored_baseline(files: dict[str, list[str]]) -> dict[str, list[str]]:
-    """Returns the machine's baseline. Stores `files` as the baseline if there is none."""
+def has_recent_commits() -> bool:
+    return bool(git("rev-parse", "--verify", "--quiet", f"HEAD~{RECENT_COMMITS}"))
+
+
+def is_too_shallow() -> bool:
+    """Returns true if neither the machine nor the clone can show which committed files are new."""
+    return not is_stored() and git("rev-parse", "--is-shallow-repository").strip() == "true" and not has_recent_commits()
+
+
+def stored_baseline(files: dict[str, list[str]], base: str) -> dict[str, list[str]]:
+    """Returns the machine's baseline. Stores `files` as the baseline if there is none, unless the clone is too shallow."""
+    if is_too_shallow():
+        return files
     path = lint_memory.folder() / BASELINE
     if not is_stored():
         path.parent.mkdir(parents=True, exist_ok=True)
@@ -72,7 +83,7 @@ def stored_baseline(files: dict[str, list[str]]) -> dict[str, list[str]]:
             stream.flush()
             os.fsync(stream.fileno())
         os.replace(stream.name, path)
-        print("lint: this machine has no records, so --changed starts with the files of recent commits", flush=True)
+        print(f"lint: this machine has no records, so --changed trusts the files of {base}", flush=True)
     baseline: dict[str, list[str]] = json.loads(path.read_text())
     return baseline
 
@@ -89,8 +100,8 @@ def trusted(present: dict[str, str]) -> tuple[set[str], set[str]]:
         contents, old, checks = present, lint_memory.read(OLD_FILES), lint_memory.read(CHECKS)
     linted = {contents[path] for path in contents.keys() - old.splitlines()}
     compiled = set(contents.values())
-    baseline = stored_baseline({"alone": sorted(compiled), lint_memory.digest(checks): sorted(linted)})
-    if not git("rev-parse", "--verify", "--quiet", f"HEAD~{RECENT_COMMITS}"):
+    baseline = stored_baseline({"alone": sorted(compiled), lint_memory.digest(checks): sorted(linted)}, base or "the checkout")
+    if not has_recent_commits():
         print(f"lint: the clone has under {RECENT_COMMITS} commits of history, so --changed can miss older changes", flush=True)
-    # Recent changes are never trusted, even if the baseline comes from a shallow clone or a newer branch that had them.
+    # Recent changes are never trusted, even if the baseline comes from an archive or a newer branch that had them.
     return compiled.intersection(baseline["alone"]), linted.intersection(baseline.get(lint_memory.digest(lint_memory.read(CHECKS)), ()))

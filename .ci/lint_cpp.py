@@ -9,6 +9,7 @@ import functools
 import json
 import os
 import pathlib
+import random
 import re
 import shlex
 import subprocess
@@ -23,6 +24,8 @@ import lint_memory
 BUILD = pathlib.Path("build/lint")
 CLANG_TIDY = "clang-tidy-16"
 PUBLIC_HEADERS = ("client/include/", "raft/include/")  # an #include leaves these folders out
+# A file can stop compiling alone without a change of its own: by a header, or by a flag. Compiling all files takes hours.
+OLDEST_PER_RUN = 100
 COUNTS = re.compile(r"^\d+ warnings?.* generated\.\n|^Error while processing .*\n", re.MULTILINE)
 
 Job = TypeVar("Job")
@@ -31,7 +34,7 @@ Result = tuple[set[str], str]  # the files that a check covered, and its finding
 
 
 def in_parallel(check: Callable[[Job], Result], jobs: Iterable[Job]) -> Iterator[Result]:
-    with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
+    with concurrent.futures.ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
         yield from pool.map(check, jobs)
 
 
@@ -157,19 +160,30 @@ def content_of(path: str) -> str:
 class Checks:
     """Chooses the files that need each check, and records those that pass. Runs CMake once, and only if a file needs a check."""
 
-    def __init__(self, everything: list[str], changed: bool, again: bool):
+    def __init__(self, everything: list[str], changed: bool, again: bool, named: bool):
         self._contents = {path: content_of(path) for path in everything}
-        self._changed, self._again = changed, again
+        self._changed, self._again, self._named = changed, again, named
         # Every kind of run stores the baseline, or else changes between this run and the first with --changed could be trusted.
-        compiled, linted = lint_baseline.trusted(self._contents) if changed or not lint_baseline.is_stored() else (set(), set())
-        self._trusted_alone, self._trusted_tidy = (compiled, linted) if changed else (set(), set())
+        self._trusted_alone, self._trusted_tidy = lint_baseline.trusted(self._contents)
 
     @functools.cached_property
     def _build(self) -> Build:
         return Build()
 
     def _unknown(self, paths: list[str], records: lint_memory.Records, trusted: set[str]) -> list[str]:
-        return [path for path in paths if self._contents[path] not in trusted and not records.has(self._contents[path])]
+        def is_known(content: str) -> bool:
+            return records.has(content) or (content in trusted and not records.has_failed(content))
+
+        return [path for path in paths if not is_known(self._contents[path])]
+
+    def _to_compile(self, paths: list[str], records: lint_memory.Records) -> list[str]:
+        if self._changed:
+            return self._unknown(paths, records, self._trusted_alone)
+        if self._again or self._named:
+            return paths
+        # Shuffled, so that a machine which never keeps its records still reaches every file.
+        oldest = sorted(random.sample(paths, len(paths)), key=lambda path: records.last_pass(self._contents[path]))
+        return sorted({*self._unknown(paths, records, self._trusted_alone), *oldest[:OLDEST_PER_RUN]})
 
     def _record(self, records: lint_memory.Records, paths: Iterable[str]) -> None:
         for path in paths:
@@ -179,11 +193,11 @@ class Checks:
     def _forget(self, records: lint_memory.Records, paths: Iterable[str]) -> None:
         """A file that has passed can fail after a change to another file."""
         for path in paths:
-            records.remove(self._contents[path])
+            records.add_failure(self._contents[path])
 
     def alone(self, paths: list[str]) -> str:
         records = lint_memory.Records("alone", lint_memory.version_of(*os.environ.get("CXX", "c++").split(), "--version"), again=self._again)
-        chosen = self._unknown(paths, records, self._trusted_alone)
+        chosen = self._to_compile(paths, records)
         print(f"lint: compiling {len(chosen)} of {len(paths)} C++ files alone", flush=True)
         findings = ""
         for covered, output in compile_alone(self._build, chosen) if chosen else ():

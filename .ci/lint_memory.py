@@ -10,6 +10,8 @@ import pathlib
 import subprocess
 import sys
 
+FAILED = ".failed"  # ends the name of a failure's record, which overrides the baseline
+
 
 def folder() -> pathlib.Path:
     return pathlib.Path(os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache"), "conclave/lint")
@@ -50,12 +52,25 @@ class Records:
         self._tool = digest(*tool)
         self._again = again
 
-    def has(self, content: str) -> bool:
-        return not self._again and (folder() / digest(self._tool, content)).exists()
+    def _path(self, content: str, ending: str = "") -> pathlib.Path:
+        return folder() / (digest(self._tool, content) + ending)
 
-    def remove(self, content: str) -> None:
-        (folder() / digest(self._tool, content)).unlink(missing_ok=True)
+    def has(self, content: str) -> bool:
+        return not self._again and self._path(content).exists()
+
+    def has_failed(self, content: str) -> bool:
+        return self._path(content, FAILED).exists()
+
+    def last_pass(self, content: str) -> int:
+        """Returns the time of the record, or 0 if there is none."""
+        return self._path(content).stat().st_mtime_ns if self.has(content) else 0
 
     def add(self, content: str) -> None:
         folder().mkdir(parents=True, exist_ok=True)
-        (folder() / digest(self._tool, content)).touch()
+        self._path(content).touch()
+        self._path(content, FAILED).unlink(missing_ok=True)
+
+    def add_failure(self, content: str) -> None:
+        folder().mkdir(parents=True, exist_ok=True)
+        self._path(content, FAILED).touch()
+        self._path(content).unlink(missing_ok=True)

@@ -69,6 +69,7 @@ class Checkout(unittest.TestCase):
         self.configure = self.enterContext(mock.patch.object(lint.lint_cpp, "configure", side_effect=self.database))
         self.real_run = lint.lint_cpp.run
         self.runs = self.enterContext(mock.patch.object(lint.lint_cpp, "run", side_effect=self.real_run))
+        self.enterContext(mock.patch.object(lint.lint_cpp, "OLDEST_PER_RUN", 0))
         self.flags = {}
         git("init", str(self.folder / "main"))
         self.enterContext(contextlib.chdir(self.folder / "main"))
@@ -275,7 +276,7 @@ class RecordsTest(Checkout):
 
     def test_a_clone_at_another_path_checks_only_its_change(self):
         commit({"landed.cc": MOVED, "a.cc": "#include <stddef.h>\n"})
-        self.passes(work=(2, 3))
+        self.passes(work=(2, 2))
         with self.clone():
             self.passes(work=(0, 0))
             write({"a.cc": "int a;\n"})
@@ -318,11 +319,17 @@ class RecordsTest(Checkout):
         with mock.patch.object(lint.lint_memory, "version_of", return_value="another version"):
             self.passes("--changed", work=(1, 1))
 
-    def test_a_shallow_clone_warns_and_hides_nothing_from_later_runs(self):
+    def test_a_shallow_clone_is_no_pass_without_a_baseline_and_hides_nothing_from_later_runs(self):
         commit({"a.cc": BUG})
         with self.clone("--depth=1"):
-            self.assertIn("can miss older changes", self.passes("--changed", work=(0, 0)))
+            for _ in range(2):
+                status, said = self.lint("--changed")
+                self.assertEqual(77, status)
+                self.assertIn("git fetch --deepen", said)
         self.assertNotIn("can miss", self.fails("a.cc:5:10", "--changed"))
+        commit({"a.cc": MOVED})
+        with self.clone("--depth=1"):
+            self.passes("--changed")
         commit({"b.cc": BUG + "int b;\n"})
         with self.clone("--depth=1"):
             self.fails("b.cc:5:10", "--changed")
@@ -334,14 +341,14 @@ class RecordsTest(Checkout):
         write({"a.cc": BUG})
         self.assertNotIn("landed.cc", self.fails("a.cc:5:10", "--changed"))
 
-    def test_the_full_lint_trusts_no_file_without_a_record(self):
+    def test_the_full_lint_runs_clang_tidy_on_the_baseline_too(self):
         self.passes("--changed")
         self.fails("landed.cc:5:10")
-        self.assertEqual((1, 2), self.work())
+        self.assertEqual((1, 0), self.work())
 
     def test_the_full_lint_sees_a_changed_include_and_again_ignores_all_records(self):
         write({"a.h": MOVED, "landed.cc": f'#include "a.h"\n#ifdef USE\n{USED}#endif\n'})
-        self.passes(work=(1, 2))
+        self.passes(work=(1, 1))
         self.passes(work=(0, 0))
         self.passes("--again", work=(1, 2))
         write({"a.h": MOVED + "#define USE\n"})
@@ -355,6 +362,32 @@ class RecordsTest(Checkout):
         self.passes("--changed")
         self.fails("a.cc does not compile alone", "--again")
         self.fails("a.cc does not compile alone", "--changed")
+
+    def test_the_full_lint_compiles_the_files_in_turn_and_so_finds_a_dropped_include(self):
+        write({"a.h": "struct Needed {};\n", "a.cc": '#include <stddef.h>\n#include "a.h"\nNeeded needed;\n', OLD: "old.cc\nlanded.cc\na.cc\na.h\n"})
+        self.passes()
+        write({"a.h": "\n"})
+        self.passes()
+        lint.lint_cpp.OLDEST_PER_RUN = 1
+        for _ in ("landed.cc", "old.cc"):
+            self.passes(work=(0, 1))
+        self.fails("a.cc does not compile alone")
+
+    def test_a_named_file_is_compiled_although_it_has_passed(self):
+        write({"a.cc": "int F(long a) { return a; }  // NOLINT\n"})
+        self.passes("a.cc")
+        self.flags = {"a.cc": "-Wconversion"}
+        self.fails("a.cc does not compile alone", "a.cc")
+
+    def test_a_file_of_the_baseline_is_checked_from_its_failure_until_it_passes(self):
+        self.flags = {"old.cc": "-include absent.h"}
+        self.passes("--changed")
+        self.fails("old.cc does not compile alone", "--again")
+        self.fails("old.cc does not compile alone", "--changed")
+        self.flags = {}
+        write({"landed.cc": MOVED})
+        self.passes("--changed", work=(1, 2))
+        self.passes("--changed", work=(0, 0))
 
     def test_changed_with_again_ignores_the_records_and_keeps_the_baseline(self):
         write({"a.cc": MOVED})
