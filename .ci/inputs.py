@@ -8,6 +8,7 @@ cannot read: unit tests, the simulator, pages that its code does not name, and t
 import ast
 import dataclasses
 import functools
+import glob
 import hashlib
 import os
 import pathlib
@@ -33,7 +34,7 @@ SUITE = re.compile(rf"{TESTS_ROOT}/(benchmarks|e2e/[^/]+/[^/]+)")
 COMMIT_BYTES = (re.compile(rb"conclave-commit:.{16}", re.DOTALL), re.compile(rb"\x04\0\0\0\x14\0\0\0\x03\0\0\0GNU\0.{20}", re.DOTALL))
 READS_CHECKOUT = b"conclave10SourcePath"  # the symbol of base/source_path.h
 # The caller's variables that change what a test checks.
-SETTINGS = re.compile(r"(CONCLAVE|E2E|GTEST)_|\w+SAN_OPTIONS$|LD_PRELOAD$|PYTHONOPTIMIZE$")
+SETTINGS = re.compile(r"(CONCLAVE|E2E|GTEST)_|\w+SAN_OPTIONS$|LD_(PRELOAD|LIBRARY_PATH)$|PYTHON(OPTIMIZE|PATH)$")
 
 
 @dataclasses.dataclass(frozen=True)
@@ -45,6 +46,7 @@ class Test:
     environment: tuple[str, ...]
     labels: frozenset[str]
     directory: str  # the folder in the build that corresponds to its CMakeLists.txt
+    rules: tuple[str, ...]  # the other properties that can change its result, such as its time limit
 
 
 @functools.cache
@@ -74,6 +76,22 @@ def output_of(*command: str) -> str:
 def installed_packages() -> str:
     listing = output_of("dpkg-query", "--show") if shutil.which("dpkg-query") else ""
     return listing + hash_file("build/environment/environment.yml")
+
+
+def checkout_files() -> list[str]:
+    """Returns the files that git tracks or would track, except those that only choose and order the tests."""
+    listing = output_of("git", "ls-files", "-z", "--cached", "--others", "--exclude-standard").split("\0")
+    return sorted(path for path in set(listing) if os.path.isfile(path) and not SCHEDULING.match(path))
+
+
+def hash_of_file_names() -> str:
+    return hashlib.sha256(os.fsencode("\0".join(checkout_files()))).hexdigest()
+
+
+def tool_versions(names: str) -> list[str]:
+    """Identifies the tools of an entry in the catalogue, which may come from outside the machine's packages."""
+    found = [os.path.realpath(path) for name in re.findall(r"[^ |]+", names) if (path := shutil.which(name))]
+    return [*(f"{path} {hash_file(path)}" for path in found), *sorted(glob.glob("build/kubernetes/conda-meta/*.json"))]
 
 
 @functools.cache
@@ -108,8 +126,7 @@ class Inputs:
     def __init__(self, build: str, all_tests: Iterable[Test]):
         self._build = os.path.abspath(build)
         self._test_programs = {os.path.basename(test.command[0]) for test in all_tests if test.command}
-        listing = output_of("git", "ls-files", "-z", "--cached", "--others", "--exclude-standard").split("\0")
-        self._files = sorted(path for path in set(listing) if os.path.isfile(path) and not SCHEDULING.match(path))
+        self._files = checkout_files()
         self._python = {path for path in self._files if path.endswith(".py")}
         self._neighbours: dict[str, set[str]] = {}
 
@@ -121,13 +138,18 @@ class Inputs:
 
     def edited_since(self, test: Test, time_ns: int) -> bool:
         """Returns true if an input outside the builds was written since then, even with the same content. The builds may lack that edit."""
-        sources = (path for path in self._inputs(test)[1] if not os.path.relpath(path).startswith("build/"))
-        return any(os.path.exists(path) and os.stat(path).st_ctime_ns > time_ns for path in sources)
+
+        def edited(path: str) -> bool:
+            return os.path.exists(path) and os.stat(path).st_ctime_ns > time_ns
+
+        if not self._is_compiled(test) and edited(CATALOGUE):  # first, because a half-edited catalogue cannot be read
+            return True
+        return any(edited(path) for path in self._inputs(test)[1] if not os.path.relpath(path).startswith("build/"))
 
     def _inputs(self, test: Test) -> tuple[list[str], set[str]]:
         """Returns the words of the test's declaration, and its files."""
         settings = sorted(f"{name}={value}" for name, value in os.environ.items() if SETTINGS.match(name))
-        words = [*test.command, *test.environment, *settings]
+        words = [*test.command, *test.environment, *test.rules, *settings]
         # Such as the program, a sanitizer's suppressions and a file of seeds.
         named = [path for word in words for path in re.split("[=:]", word) if path.startswith(os.getcwd() + os.sep)]
         files = {path for path in named if os.path.isfile(path)}
@@ -135,7 +157,7 @@ class Inputs:
             files |= self._files_of_compiled(test, named)
         else:
             entry = catalogue_entry(test.name)
-            words += [*entry.values(), *catalogue_entry(entry.get("without", "")).values()]
+            words += [*entry.values(), *catalogue_entry(entry.get("without", "")).values(), *tool_versions(entry.get("tools", ""))]
             files |= self._programs_in(f"{self._build}/bin", named) | self._files_of_script(test, entry)
         return words, files
 

@@ -16,7 +16,7 @@ E2E = "jepsen-style-tests/e2e"
 # Each test notes that it ran. A file in the folder `orders` makes it do more.
 SCRIPT = '#!/bin/sh\necho "$1" >>"$OUTSIDE/ran"\n[ ! -e "$OUTSIDE/orders/$1" ] || . "$OUTSIDE/orders/$1"\n'
 CATALOGUE = """import types
-TESTS = {name: types.SimpleNamespace(module=module, programs=programs, arguments="") for name, module, programs in (
+TESTS = {name: types.SimpleNamespace(module=module, programs=programs, arguments="", tools="a|helper") for name, module, programs in (
     ("auth", "e2e.api.auth.users_test", "conclave"), ("guide", "e2e.client.guide_test", "conclave"),
     ("crash", "", "conclave-chaos"), ("tarball", "e2e.compat.tarball", ""))}
 """
@@ -68,7 +68,7 @@ class RecordsTest(unittest.TestCase):
     def setUp(self):
         self.outside = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         (self.outside / "orders").mkdir()
-        self.enterContext(mock.patch.dict(os.environ, TESTS_BEGAN_NS=""))
+        self.enterContext(mock.patch.dict(os.environ, TESTS_BEGAN=""))
         self.clone("first")
 
     def clone(self, name):
@@ -92,6 +92,15 @@ class RecordsTest(unittest.TestCase):
         self.assertEqual(status, done.returncode, done.stdout + done.stderr)
         self.said = done.stdout
         return set((self.outside / "ran").read_text().split())
+
+    def begin(self):
+        """Marks the start of the build."""
+        os.environ["TESTS_BEGAN"] = subprocess.check_output([sys.executable, ROOT / ".ci/records", "--begin"], cwd=self.root, text=True)
+        time.sleep(0.05)  # the clock of files is coarse
+
+    def declare(self, text):
+        with (self.root / "build/release/CTestTestfile.cmake").open("a") as file:
+            file.write(text + "\n")
 
     def test_a_change_repeats_exactly_the_tests_that_it_can_affect(self):
         self.assertEqual(ALL, self.ran())
@@ -148,12 +157,48 @@ class RecordsTest(unittest.TestCase):
         self.assertEqual({"guide"}, self.ran("-R", "guide|auth"))
 
     def test_an_edit_after_the_start_of_the_build_prevents_a_record_but_a_new_program_does_not(self):
-        os.environ["TESTS_BEGAN_NS"] = str(time.time_ns())
-        time.sleep(0.05)  # the clock of files is coarse
+        self.begin()
         (self.root / "docs/guide.md").write_text("changed")
         (self.root / "build/release/bin/conclave").write_text("built")
         self.ran("-R", "guide|auth")
         self.assertEqual({"guide"}, self.ran("-R", "guide|auth"))
+
+    def test_a_file_that_exists_only_during_a_test_prevents_its_record_unless_git_ignores_it(self):
+        self.ran("-R", "auth", auth=f"touch {self.root}/client/python/new.py")
+        (self.root / "client/python/new.py").unlink()
+        self.assertEqual({"auth"}, self.ran("-R", "auth", auth=f"touch {self.root}/build/output"))
+        self.assertEqual(set(), self.ran("-R", "auth"))
+
+    def test_a_file_that_is_removed_after_the_start_of_the_build_prevents_a_record(self):
+        self.begin()
+        (self.root / "client/python/conclave.py").unlink()
+        self.ran("-R", "auth")
+        self.assertEqual({"auth"}, self.ran("-R", "auth"))
+
+    def test_a_half_edited_catalogue_prevents_the_records_of_python_tests_only(self):
+        self.ran("-R", "auth|wal", auth=f"echo '(' >>{self.root}/{E2E}/catalogue.py")
+        (self.root / E2E / "catalogue.py").write_text(CATALOGUE)
+        self.assertEqual({"auth"}, self.ran("-R", "auth|wal"))
+
+    def test_a_new_time_limit_repeats_a_test_but_a_new_cost_does_not(self):
+        self.ran("-R", "auth|guide")
+        self.declare("set_tests_properties(auth PROPERTIES TIMEOUT 100)\nset_tests_properties(guide PROPERTIES COST 100)")
+        self.assertEqual({"auth"}, self.ran("-R", "auth|guide"))
+
+    def test_another_version_of_a_declared_tool_repeats_a_test(self):
+        os.environ["PATH"] += f":{self.outside}"
+        for name, version, repeated in (("helper", "1", {"auth"}), ("other", "1", set()), ("helper", "2", {"auth"})):
+            (self.outside / name).write_text(version)
+            (self.outside / name).chmod(0o755)
+            self.assertEqual(repeated, self.ran("-R", "auth"))
+
+    def test_a_build_that_names_the_checkout_through_a_link_is_rejected_but_a_linked_build_folder_is_not(self):
+        (self.root / "build").rename(self.outside / "elsewhere")
+        (self.root / "build").symlink_to(self.outside / "elsewhere")
+        self.assertEqual({"wal_test"}, self.ran("-R", "wal"))
+        (self.outside / "link").symlink_to(self.root)
+        (self.root / "build/release/CTestTestfile.cmake").write_text(DECLARATIONS.replace("ROOT", str(self.outside / "link")))
+        self.assertEqual(set(), self.ran("-R", "wal", status=1))
 
     def test_a_pass_with_other_sanitizer_options_does_not_count(self):
         with mock.patch.dict(os.environ, ASAN_OPTIONS="detect_leaks=0"):
@@ -163,8 +208,7 @@ class RecordsTest(unittest.TestCase):
             self.assertEqual(set(), self.ran("-R", "wal"))
 
     def test_a_unit_test_in_python_depends_on_the_whole_catalogue(self):
-        with (self.root / "build/release/CTestTestfile.cmake").open("a") as file:
-            file.write("set_tests_properties(guide PROPERTIES LABELS unit)\n")
+        self.declare("set_tests_properties(guide PROPERTIES LABELS unit)")
         self.ran("-R", "guide|auth")
         (self.root / E2E / "catalogue.py").write_text(CATALOGUE + 'del TESTS["crash"]\n')
         self.assertEqual({"guide"}, self.ran("-R", "guide|auth"))

@@ -115,7 +115,16 @@ class TiersTest(unittest.TestCase):
         self.assertTrue((self.root / "build/test-reports/models/models.xml").exists())
         self.expect("--full models --again", 0, ["release:sim_fresh"])
 
+    def test_a_failure_outside_the_tiers_removes_the_record(self):
+        self.expect("--label timing", 0, ["release:disk"])
+        self.expect("--full timing", 0, [])
+        self.expect("--label timing", 1, ["release:disk"], fails="release:disk")
+        self.expect("--full timing", 0, ["release:disk"])
+        self.expect("--fuzz", 0, ["fuzz:fuzz_http2"])
+        self.expect("--fuzz", 0, ["fuzz:fuzz_http2"])
+
     def test_a_skipped_step_is_no_pass(self):
+        self.assertIn("A whole step was skipped: lint", self.expect("--ci", 77, skips=".ci/lint"))
         self.expect("--full platforms", 77, skips="scripts/test-on-debian-13")
 
     def test_a_wrong_argument_runs_nothing(self):
