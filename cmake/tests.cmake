@@ -95,9 +95,6 @@ function(conclave_schedule_test name)
     # A test that runs alone goes first, while tier 2 still has compilers to use the idle cores.
     math(EXPR cost "${cost} + 100000")
     set_tests_properties(${name} PROPERTIES RUN_SERIAL TRUE)
-  elseif("load" IN_LIST labels AND "full" IN_LIST labels)
-    # Many of these have short TTLs, so only tests that wait run beside them.
-    set_tests_properties(${name} PROPERTIES RESOURCE_GROUPS busy:${CONCLAVE_BUSY_SLOTS})
   elseif("load" IN_LIST labels OR NOT "script" IN_LIST labels)
     set_tests_properties(${name} PROPERTIES RESOURCE_GROUPS busy:1)
   endif()

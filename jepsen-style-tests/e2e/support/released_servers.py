@@ -31,7 +31,8 @@ def build(release: str, names: tuple[str, ...], output: pathlib.Path, lock: int)
     print(f"building the server of {release}, which takes several minutes; the output is in {log_path}", flush=True)
     # The first releases use -Werror, and a newer compiler has more warnings.
     configure = ["cmake", "--preset", "release", "-DCMAKE_CXX_FLAGS=-w"]
-    compile_server = ["cmake", "--build", "build/release", "--target", *names, "--parallel", str(len(os.sched_getaffinity(0)))]
+    # Other tests run meanwhile, and have real time limits.
+    compile_server = ["nice", "-n", "19", "cmake", "--build", "build/release", "--target", *names, "--parallel", str(len(os.sched_getaffinity(0)))]
     with log_path.open("wb") as log:
         for command in (configure, compile_server):
             # A build that outlives a killed test keeps the lock, so that no second one starts in its folder.
