@@ -236,7 +236,8 @@ add("ctl_differential", "e2e full", "e2e.compat.differential.tool_run", CTL, "et
 add("restore_documented", "e2e full", "e2e.api.restore.documented", f"{CTL} conclave-backup conclave-snapshot", "curl openssl")
 add_variant("chaos_verdicts_full", "e2e full load", "chaos_verdicts", arguments="--full")
 add_variant("chaos_security_static", "e2e full load", "chaos_security", environment="E2E_STATIC_CLUSTER=1", arguments="-k limited_user")
-add("chaos_known_bugs", "e2e slow full load", "e2e.tools.chaos.known_bugs.cases", CHAOS, "curl go javac mvn node npm patroni", skips=True)
+# A busy machine turns a missed time limit into UNKNOWN, and some of these bugs show only as one.
+add("chaos_known_bugs", "e2e slow full alone", "e2e.tools.chaos.known_bugs.cases", CHAOS, "curl go javac mvn node npm patroni", skips=True)
 add("chaos_gallery", "e2e full load", "e2e.tools.chaos.aimed_gallery_test", f"{CHAOS} conclave-gallery")
 add("chaos_zookeeper_gallery", "e2e slow full load", "e2e.tools.chaos.gallery_test", f"{CHAOS} conclavectl")
 add_variant("chaos_zookeeper_gallery_production", "e2e slow full load", "chaos_zookeeper_gallery", arguments="--production")
