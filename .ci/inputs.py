@@ -91,7 +91,7 @@ def hash_of_file_names() -> str:
 def tool_versions(names: str) -> list[str]:
     """Identifies the tools of an entry in the catalogue, which may come from outside the machine's packages."""
     found = [os.path.realpath(path) for name in re.findall(r"[^ |]+", names) if (path := shutil.which(name))]
-    return [*(f"{path} {hash_file(path)}" for path in found), *sorted(glob.glob("build/kubernetes/conda-meta/*.json"))]
+    return [f"{path} {hash_file(path)}" for path in found]
 
 
 @functools.cache
@@ -158,6 +158,8 @@ class Inputs:
         else:
             entry = catalogue_entry(test.name)
             words += [*entry.values(), *catalogue_entry(entry.get("without", "")).values(), *tool_versions(entry.get("tools", ""))]
+            if ".kubernetes." in entry.get("module", ""):
+                words += sorted(glob.glob("build/kubernetes/conda-meta/*.json"))
             files |= self._programs_in(f"{self._build}/bin", named) | self._files_of_script(test, entry)
         return words, files
 

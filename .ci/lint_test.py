@@ -326,6 +326,9 @@ class RecordsTest(Checkout):
                 status, said = self.lint("--changed")
                 self.assertEqual(77, status)
                 self.assertIn("git fetch --deepen", said)
+            write({OLD: "old.cc\nlanded.cc\na.cc\n"})
+            self.assertEqual(77, self.lint()[0])
+            self.passes("--again")
         self.assertNotIn("can miss", self.fails("a.cc:5:10", "--changed"))
         commit({"a.cc": MOVED})
         with self.clone("--depth=1"):

@@ -200,6 +200,10 @@ class RecordsTest(unittest.TestCase):
         (self.root / "build/release/CTestTestfile.cmake").write_text(DECLARATIONS.replace("ROOT", str(self.outside / "link")))
         self.assertEqual(set(), self.ran("-R", "wal", status=1))
 
+    def test_an_archive_in_a_folder_of_another_repository_is_rejected(self):
+        (self.root / ".git").rename(self.outside / ".git")
+        self.assertEqual(set(), self.ran(status=1))
+
     def test_a_pass_with_other_sanitizer_options_does_not_count(self):
         with mock.patch.dict(os.environ, ASAN_OPTIONS="detect_leaks=0"):
             self.ran("-R", "wal")

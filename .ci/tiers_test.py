@@ -123,6 +123,10 @@ class TiersTest(unittest.TestCase):
         self.expect("--fuzz", 0, ["fuzz:fuzz_http2"])
         self.expect("--fuzz", 0, ["fuzz:fuzz_http2"])
 
+    def test_a_run_outside_the_tiers_needs_no_cache(self):
+        self.cache = os.devnull
+        self.expect("--label timing", 0, ["release:disk"])
+
     def test_a_skipped_step_is_no_pass(self):
         self.assertIn("A whole step was skipped: lint", self.expect("--ci", 77, skips=".ci/lint"))
         self.expect("--full platforms", 77, skips="scripts/test-on-debian-13")

@@ -49,7 +49,7 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
-      - run: scripts/test --full ${{ matrix.group }}
+      - run: scripts/test --full ${{ matrix.group }} --again
       - if: ${{ !cancelled() }}
         uses: actions/upload-artifact@v6
         with:
