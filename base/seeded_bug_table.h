@@ -108,7 +108,7 @@
   BUG(kInstallNotMarked, 80, "a state does not say that it has just come as a snapshot", "raft: durability") \
   BUG(kSnapshotLogNotHeld, 81, "the log is let go that a fetched snapshot is to be gone on from", "snapshots: held log") \
   /* Disk trouble. */ \
-  BUG(kHungDiskEndured, 83, "a member whose disk hangs goes on for ever", "disk: a hung disk endured") \
+  BUG(kHungDiskEndured, 83, "a member whose disk hangs goes on for ever", "restraint: fault ignored") \
   BUG(kFullDiskUntold, 84, "a majority of full disks raises no alarm", "space: no alarm") \
   BUG(kPutWithoutSpace, 85, "puts are taken while a member is out of space", "space: put taken") \
   BUG(kDeleteNeedsSpace, 86, "deletes are refused while a member is out of space", "space: delete refused") \
@@ -119,7 +119,14 @@
   BUG(kJointLeftEarly, 90, "a joint configuration is left before it is committed", "raft: membership") \
   BUG(kMatchingLogDropped, 91, "a snapshot takes the place of a log that holds more", "raft: durability") \
   BUG(kLostEntriesForgotten, 92, "a member that lost entries votes as if it had never held them", "raft: leader completeness") \
-  BUG(kDiskStallIgnored, 93, "a leader whose disk stalls goes on to lead", "liveness: a stalled leader leads on") \
+  BUG(kDiskStallIgnored, 93, "a leader whose disk stalls goes on to lead", "restraint: fault ignored; liveness: a stalled leader leads on") \
+  /* Safeguards in a healthy cluster. */ \
+  BUG(kStallOfAllDisksDeposes, 280, "a leader whose disk stalls steps down although all disks stall", "restraint: election") \
+  BUG(kStallOfAllDisksExits, 281, "a member whose disk hangs exits although all disks hang", "restraint: exit") \
+  BUG(kTakeoverWithoutTrial, 282, "a follower replaces a leader whose links an import has filled", "restraint: election") \
+  BUG(kLargeMessageIsSilence, 283, "a leader counts as silent while its large message arrives", "restraint: election") \
+  BUG(kBadLinksEndured, 284, "a leader with lossy or narrow links stays", "restraint: fault ignored") \
+  BUG(kEarlyCampaignDeposes, 285, "restarted followers elect a leader before their distant leader reconnects", "restraint: election") \
   /* Machines. */ \
   BUG(kWipedMemberVotes, 94, "a machine that lost its disk goes on as if it had never said anything", "raft: one vote per term") \
   /* Leader priority. */ \

@@ -571,6 +571,8 @@ void Server::OnIntegrityNews(IntegrityNews news, raft::NodeId member) {
 
 void Server::OnCorruption(std::string_view line) { Log(LogLevel::kError, line); }
 
+void Server::OnWarning(std::string_view line) { Log(LogLevel::kWarn, line); }
+
 void Server::OnSnapshotNews(std::string_view line) { Log(LogLevel::kInfo, line); }
 
 }  // namespace conclave::server

@@ -100,6 +100,7 @@ class Server : private NodeObserver {
   void OnIntegrityNews(IntegrityNews news, raft::NodeId member) override;
   void OnSnapshotNews(std::string_view line) override;
   void OnCorruption(std::string_view line) override;
+  void OnWarning(std::string_view line) override;
   void OnSnapshotSent(Duration elapsed) override {
     if (telemetry_ != nullptr) telemetry_->OnSnapshotSent(elapsed);
   }

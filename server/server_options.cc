@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "base/net/container_limits.h"
+#include "raft/transport/network_wait.h"
 #include "server/audit/audit_output.h"
 #include "server/auth/simple_tokens.h"
 #include "server/auth/token_options.h"
@@ -68,6 +69,9 @@ NodeOptions NodeOptionsOf(const ServerConfig& config, const DataDir& data_dir, u
   options.zone = config.zone;
   options.client_urls = ToStrings(config.advertise_client_urls);
   options.log_watchdog.directory = data_dir.wal();
+  for (Duration* wait : {&options.log_watchdog.stall_max, &options.flow.leader_stall_max}) {
+    *wait = NetworkWait(*wait, options.core.election_timeout);
+  }
   options.space.directories = {data_dir.wal(), data_dir.db()};
   options.space.quota_bytes = static_cast<uint64_t>(std::max<int64_t>(QuotaBytesOf(config), 0));
   const uint64_t memory = UsableMemory(ReadMemoryLimit());

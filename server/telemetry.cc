@@ -153,6 +153,7 @@ ServerReading Telemetry::Read() const {
   reading.is_learner = node_->members().IsLearner();
   reading.is_replica = node_->members().IsReplica();
   reading.leader_changes = stats.leader_changes;
+  reading.wal_hung_seconds = ToMilliseconds(stats.wal_hung_for) / 1000;
   reading.term = raft.term.value();
   reading.commit_index = raft.commit.value();
   reading.applied_index = raft.applied.value();

@@ -20,7 +20,8 @@ struct Member {
   // The rest is the member's answer.
   uint64_t leader = 0;
   uint64_t term = 0;
-  bool is_stalled = false;   // it stores no writes, because its disk is full
+  bool is_stalled = false;  // it stores no writes, because its disk is full or hangs
+  bool disk_hangs = false;
   bool has_figures = false;  // the indexes and sizes are known
   uint64_t commit_index = 0;
   uint64_t applied_index = 0;

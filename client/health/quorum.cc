@@ -29,7 +29,10 @@ Quorum QuorumOf(const Cluster& cluster) {
     }
   }
   quorum.needed = quorum.voters / 2 + 1;
-  quorum.works = cluster.is_quorum_confirmed ||
+  // A linearizable read succeeds without any disk.
+  const auto hung = std::ranges::count_if(
+      cluster.members, [](const Member& member) { return member.votes && member.disk_hangs; });
+  quorum.works = (cluster.is_quorum_confirmed && quorum.voters - hung >= quorum.needed) ||
                  (quorum.leader != nullptr && quorum.following >= quorum.needed);
   quorum.may_work_elsewhere = quorum.voters - quorum.answering + quorum.following >= quorum.needed;
   return quorum;
@@ -52,7 +55,9 @@ Check CheckQuorum(const Cluster& cluster) {
   } else if (quorum.leader != nullptr &&
              std::ranges::any_of(cluster.members, &Member::is_stalled)) {
     AddFinding(check, kOutage, "", "Too few voting members can store writes, so all writes fail.",
-               "Free space on the full disks, or start the stopped members.");
+               std::ranges::any_of(cluster.members, &Member::disk_hangs)
+                   ? "Check the disks that do not respond, or start the stopped members."
+                   : "Free space on the full disks, or start the stopped members.");
   } else if (quorum.answering >= quorum.needed) {
     AddFinding(
         check, kOutage, "",

@@ -35,6 +35,7 @@ std::string StalenessOf(const Cluster& cluster, uint64_t own_id) {
     return alarm.type == Alarm::Type::kCorrupt && alarm.is_automatic && alarm.member == own_id;
   };
   if (std::ranges::any_of(cluster.alarms, is_quarantine)) return own->name + " is quarantined";
+  if (own->disk_hangs) return "the disk of " + own->name + " is not responding";
   if (own->is_stalled) return own->name + " has a full disk";
   const Quorum quorum = QuorumOf(cluster);
   if (own->leader == own_id && quorum.answering < quorum.needed) {

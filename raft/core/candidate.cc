@@ -45,6 +45,14 @@ void BecomeCandidate(CoreState& state, Candidate candidate) {
   state.role.emplace<Candidate>(std::move(candidate));
 }
 
+// Restarted followers can form a quorum before their leader has reconnected. Within an election
+// timeout, that leader has either reached them or stepped down.
+bool LeaderMayStillConnect(const CoreState& state) {
+  CHECK(state.LeaderId() == kNoNode);
+  return state.now < state.early_until && !state.silent_voters.empty() &&
+         !SEEDED_BUG(kEarlyCampaignDeposes);
+}
+
 void CountVote(CoreState& state, NodeId voter, bool granted) {
   CHECK(state.candidate() != nullptr);
   CHECK(voter == state.config.id || state.configuration().IsVoter(voter));
@@ -61,8 +69,10 @@ void CountVote(CoreState& state, NodeId voter, bool granted) {
     case VoteResult::kWon:
       if (!candidate.pre_vote) {
         state.campaign_timeout = state.config.election_timeout;
+        state.silent_voters.clear();
         return BecomeLeader(state);
       }
+      if (LeaderMayStillConnect(state)) return;
       if (CanLead(state)) return StartElection(state, /*transfer=*/false);
       return BecomeFollower(state, state.term, kNoNode);  // its disk has come to stall meanwhile
     case VoteResult::kLost:  // a new attempt comes with the election timer
@@ -76,6 +86,26 @@ void CountVote(CoreState& state, NodeId voter, bool granted) {
 bool CanLead(const CoreState& state) {
   return state.MayCampaign() && !IsIncomplete(state) && !DoubtsLog(state) &&
          !state.installing.has_value() && !DiskStalls(state);
+}
+
+void AllowEarlyCampaign(CoreState& state) {
+  CHECK(state.config.campaigns_early && state.silent_voters.empty());
+  state.campaign_timeout = state.config.heartbeat_interval;
+  state.early_until = state.now + state.config.election_timeout;
+  for (NodeId member : state.configuration().Members()) {
+    if (member != state.config.id && state.configuration().IsVoter(member)) {
+      state.silent_voters.insert(member);
+    }
+  }
+}
+
+void NoteLeaderless(CoreState& state, const Message& message) {
+  CHECK(message.from != state.config.id);
+  const auto* response = std::get_if<VoteResponse>(&message.body);
+  const bool grants = response != nullptr && response->granted;
+  if (grants || std::holds_alternative<VoteRequest>(message.body)) {
+    state.silent_voters.erase(message.from);
+  }
 }
 
 void StartPreVote(CoreState& state) {

@@ -9,6 +9,11 @@ namespace conclave::raft {
 // False for who has no vote, has lost entries, takes a snapshot in, or has a disk that stalls.
 bool CanLead(const CoreState& state);
 
+// Shortens the election timeout of a member that has restarted, until it knows a leader.
+void AllowEarlyCampaign(CoreState& state);
+// Removes the sender from CoreState::silent_voters if `message` shows that it has no leader.
+void NoteLeaderless(CoreState& state, const Message& message);
+
 // The election timeout has passed: asks whether an election could be won, or holds it at once if no
 // other voter is needed. A member that cannot win stays in its term, so that it disturbs nobody
 // when it comes back.

@@ -215,6 +215,56 @@ TEST_F(ClassicalBugTest, ALeaderWithAStalledDiskGoesOn) {
   });
 }
 
+// Lets time pass in which messages arrive, but only the disks of `working` complete writes.
+void RunWithDisks(DrivenCluster& c, Duration duration, const std::vector<NodeId>& working) {
+  for (const Instant end = c.now() + duration; c.now() < end;) {
+    c.Advance(Milliseconds(50));
+    c.WakeDue();
+    for (NodeId from : {k1, k2, k3, k1}) {
+      for (NodeId to : {k1, k2, k3}) c.DeliverAll(from, to);
+      for (NodeId member : working) c.FinishWrites(member);
+    }
+  }
+}
+
+// The followers store the first entry just before their disks stall, and recover before the leader.
+TEST_F(ClassicalBugTest, ALeaderStepsDownAlthoughAllDisksStall) {
+  Expect(kStallOfAllDisksDeposes, "1 leads on", [](DrivenCluster& c) {
+    c.Elect(k1);
+    c.Propose(k1, "x");
+    RunWithDisks(c, Milliseconds(200), {k2, k3});
+    RunWithDisks(c, Seconds(15), {});
+    c.Expect(c.Leader() == k1, "1 leads on");
+    RunWithDisks(c, Milliseconds(800), {k2, k3});
+    c.RunFor(Seconds(3));
+    c.Expect(c.Leader() == k1 && c.status(k1).term == Term(1), "also afterwards");
+  });
+}
+
+TEST_F(ClassicalBugTest, ALeaderHandsOverIfOnlyTheOtherDisksRecover) {
+  ExpectHarmless([](DrivenCluster& c) {
+    c.Elect(k1);
+    c.Propose(k1, "x");
+    RunWithDisks(c, Seconds(15), {});
+    RunWithDisks(c, Milliseconds(1300), {k2, k3});
+    c.Expect(c.Leader() == k2 || c.Leader() == k3, "a follower leads");
+  });
+}
+
+TEST_F(ClassicalBugTest, DisksThatAreAllSlowWriteOneProbe) {
+  ExpectHarmless([](DrivenCluster& c) {
+    c.Elect(k1);
+    c.Propose(k1, "x");
+    const LogIndex last = c.status(k1).last_index;
+    for (int sync = 0; sync < 100; ++sync) {
+      RunWithDisks(c, Milliseconds(1500), {});
+      for (NodeId member : {k1, k2, k3}) c.FinishWrite(member);
+    }
+    c.Expect(c.Leader() == k1, "1 leads on");
+    c.Expect(c.status(k1).last_index == last.Next(), "one probe");
+  });
+}
+
 // A leader without anybody to hand over to leads on: there would be nobody else.
 TEST_F(ClassicalBugTest, TheOnlyVoterStepsDownForItsDisk) {
   options_.voters = 1;

@@ -37,6 +37,7 @@ void OnReceived(CoreState& state, const Message& message) {
   if (fault.has_value() && !SEEDED_BUG(kFaultOverlooked)) {
     return Refuse(state, message.from, *std::move(fault));
   }
+  NoteLeaderless(state, message);
   if (!AdmitTerm(state, message)) return;
   CHECK(message.term >= state.term);
   HearPeer(state, message.from);
@@ -74,8 +75,21 @@ void OnApplied(CoreState& state, LogIndex index) {
 }
 
 void OnPeerUnreachable(CoreState& state, NodeId peer) {
+  state.silent_voters.erase(peer);
   if (Leader* leader = state.leader()) return OnPeerLost(*leader, peer);
   OnLeaderUnreachable(state, peer);
+}
+
+void OnPeerSending(CoreState& state, NodeId peer) {
+  CHECK(peer != state.config.id && peer != kNoNode);
+  if (SEEDED_BUG(kLargeMessageIsSilence)) return;
+  HearPeer(state, peer);
+  if (peer != state.LeaderId()) return;
+  CHECK(state.follower() != nullptr);
+  HearLeader(state, peer);
+  // This message has no effect except on check-quorum. A heartbeat response would make a probing
+  // leader send the large message again.
+  state.Send(peer, ProposeResponse{});
 }
 
 void OnWoke(CoreState& state) {
@@ -154,9 +168,7 @@ Core::Core(const CoreConfig& config, RecoveredState recovered, uint64_t seed, In
   CHECK(config.heartbeat_interval > Duration(0));
   CHECK(config.heartbeat_interval < config.election_timeout);
   CHECK(config.append_entries_max > 0);
-  if (config.campaigns_early && state_->term > Term(0)) {
-    state_->campaign_timeout = config.heartbeat_interval;
-  }
+  if (config.campaigns_early && state_->term > Term(0)) AllowEarlyCampaign(*state_);
   ResetElectionTimer(*state_);
   if (IsOnlyVoter(*state_)) state_->election_at = now;  // nobody else to wait for
 }
@@ -182,6 +194,7 @@ void Core::Step(Instant now, Event event) {
                  [&](Applied& e) { OnApplied(state, e.index); },
                  [&](Compacted& e) { OnCompacted(state, e.index); },
                  [&](PeerUnreachable& e) { OnPeerUnreachable(state, e.peer); },
+                 [&](PeerSending& e) { OnPeerSending(state, e.peer); },
                  [&](TransferRequested& e) { OnTransferRequested(state, e.target); },
                  [&](SnapshotFetched& e) { OnSnapshotFetched(state, e.start); },
                  [&](Woke&) { OnWoke(state); },
@@ -251,6 +264,8 @@ CoreStatus Core::Status() const {
 const Configuration& Core::configuration() const { return state_->configuration(); }
 
 bool Core::leading() const { return state_->leader() != nullptr; }
+
+bool Core::can_lead() const { return CanLead(*state_); }
 
 Term Core::term() const { return state_->term; }
 

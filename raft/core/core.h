@@ -118,6 +118,11 @@ struct Compacted {
 struct PeerUnreachable {
   NodeId peer;
 };
+// Part of a large message from `peer` has arrived. On a narrow link, the heartbeats and responses
+// behind that message are late although their sender is alive.
+struct PeerSending {
+  NodeId peer;
+};
 // Hand leadership to `target`, or to the voter that suits best if it is kNoNode (thesis 3.10).
 // Ignored unless leading.
 struct TransferRequested {
@@ -133,7 +138,7 @@ struct SnapshotFetched {
 };
 
 using Event = std::variant<Received, Proposed, ReadRequested, Appended, Applied, Compacted,
-                           PeerUnreachable, TransferRequested, SnapshotFetched, Woke>;
+                           PeerUnreachable, PeerSending, TransferRequested, SnapshotFetched, Woke>;
 
 // ---- Output: everything the core wants done. ----
 
@@ -261,6 +266,8 @@ class Core {
   CoreStatus Status() const;
   const Configuration& configuration() const;
   bool leading() const;
+  // Returns true if this member could campaign now.
+  bool can_lead() const;
   Term term() const;
   LogIndex last_index() const;
   LogIndex durable() const;

@@ -68,16 +68,73 @@ TEST(EarlyCampaignTest, ElectsSoonAfterAMajorityIsUpWhicheverLogIsLonger) {
     cluster->Restart(seed % 2 == 0 ? k2 : k3);
     cluster->RunFor(Seconds(seed % 3 == 0 ? 0 : 30));
     cluster->Restart(seed % 2 == 0 ? k3 : k2);
+    for (NodeId member : {k2, k3}) cluster->Step(member, PeerUnreachable{k1});
     cluster->RunFor(Milliseconds(300));
     EXPECT_EQ(cluster->Leader(), k2) << seed;
     EXPECT_THAT(cluster->problems(), IsEmpty());
   }
 }
 
+// Restarts both followers. The leader can reach neither of them, and neither can reach it.
+void RestartFollowersApart(TestCluster& cluster) {
+  cluster.Isolate(k1);
+  for (NodeId member : {k2, k3}) {
+    cluster.Crash(member);
+    cluster.Restart(member);
+  }
+}
+
+TEST(EarlyCampaignTest, RestartedFollowersWaitForADistantLeader) {
+  for (uint64_t seed = 1; seed <= 24; ++seed) {
+    const auto cluster = EarlyCluster(seed);
+    const Term term = cluster->status(k1).term;
+    RestartFollowersApart(*cluster);
+    cluster->RunFor(Milliseconds(750));
+    cluster->Heal();
+    cluster->RunFor(Seconds(3));
+    EXPECT_EQ(cluster->Leader(), k1) << seed;
+    EXPECT_EQ(cluster->status(k2).term, term) << seed;
+  }
+}
+
+TEST(EarlyCampaignTest, RestartedFollowersReplaceALeaderThatStaysSilent) {
+  for (uint64_t seed = 1; seed <= 24; ++seed) {
+    const auto cluster = EarlyCluster(seed);
+    RestartFollowersApart(*cluster);
+    cluster->RunFor(Seconds(2));
+    EXPECT_THAT(cluster->Leader(), testing::AnyOf(k2, k3)) << seed;
+  }
+}
+
+// Lets three seconds pass in which no message of the leader arrives whole.
+void RunWithLargeMessages(TestCluster& cluster, bool bytes_arrive) {
+  for (NodeId follower : {k2, k3}) cluster.Cut(k1, follower);
+  for (int tick = 0; tick < 15; ++tick) {
+    for (NodeId follower : {k2, k3}) {
+      if (bytes_arrive) cluster.Step(follower, PeerSending{k1});
+    }
+    cluster.RunFor(Milliseconds(200));
+  }
+}
+
+TEST(LargeMessageTest, ALeaderStaysWhileItsMessageArrives) {
+  const auto cluster = EarlyCluster(1);
+  RunWithLargeMessages(*cluster, /*bytes_arrive=*/true);
+  EXPECT_EQ(cluster->Leader(), k1);
+  EXPECT_THAT(cluster->problems(), IsEmpty());
+}
+
+TEST(LargeMessageTest, ALeaderIsReplacedIfNoByteArrives) {
+  const auto cluster = EarlyCluster(1);
+  RunWithLargeMessages(*cluster, /*bytes_arrive=*/false);
+  EXPECT_THAT(cluster->Leader(), testing::AnyOf(k2, k3));
+}
+
 TEST(EarlyCampaignTest, LeavesAVoteTimeForSlowDisks) {
   const auto cluster = EarlyCluster(1);
   for (NodeId member : {k1, k2, k3}) cluster->Crash(member);
   for (NodeId member : {k1, k2}) cluster->Restart(member);
+  cluster->Step(k1, PeerUnreachable{k3});
   cluster->TimeOut(k1);
   cluster->FinishWrite(k1);
   ASSERT_TRUE(cluster->Deliver(k1, k2) && cluster->Deliver(k2, k1));

@@ -30,7 +30,10 @@ void BecomeFollower(CoreState& state, Term term, NodeId leader) {
                         .round_echoed = 0,
                         .reads = {}};
   CHECK(state.term == term && state.LeaderId() == leader);
-  if (leader != kNoNode) state.campaign_timeout = state.config.election_timeout;
+  if (leader != kNoNode) {
+    state.campaign_timeout = state.config.election_timeout;
+    state.silent_voters.clear();
+  }
   ResetElectionTimer(state);
 }
 

@@ -46,12 +46,27 @@ void BecomeLeader(CoreState& state) {
 
 namespace {
 
-// A leader whose disk stalls holds everybody up without anybody's noticing: its heartbeats go out.
-// It hands over, which needs no disk of its own, and failing that steps down. One that is alone has
-// nobody to leave it to.
+// Returns true once the other voters have committed an entry that was appended during this stall,
+// and this leader's disk has had some more time. Appends that entry if necessary.
+bool OthersCommitWithoutDisk(CoreState& state, Leader& leader) {
+  CHECK(DiskStalls(state));
+  if (leader.disk_probe.has_value()) return state.now >= leader.disk_probe->leave_at;
+  // A new entry would make the log of a campaigning transferee too short.
+  const Configuration& configuration = state.configuration();
+  const bool alone = configuration.voters == std::vector{state.config.id} && !configuration.joint();
+  if (leader.transferee != kNoNode || alone) return false;
+  SIM_REACHED("raft.leader.disk_probed");
+  AppendAsLeader(state, leader, EntryKind::kNoop, {});
+  leader.disk_probe = DiskProbe{.index = state.log.last_index(), .appended = state.now};
+  return false;
+}
+
+// A leader whose disk stalls delays its clients, but its heartbeats prevent an election. If the
+// other disks work, it hands over, which needs no write of its own, and failing that steps down.
 void LeaveForStalledDisk(CoreState& state, Leader& leader) {
   CHECK(DiskStalls(state));
   if (leader.must_go) return;
+  if (!SEEDED_BUG(kStallOfAllDisksDeposes) && !OthersCommitWithoutDisk(state, leader)) return;
   if (leader.transferee == kNoNode) OnTransferRequested(state, kNoNode);
   if (leader.transferee == kNoNode) return;
   SIM_REACHED("raft.leader.left_for_stalled_disk");
@@ -59,7 +74,26 @@ void LeaveForStalledDisk(CoreState& state, Leader& leader) {
   CHECK(leader.transfer_deadline != kNever);
 }
 
+// A probe that is not committed yet also serves the next stall. Otherwise disks that need over an
+// election timeout for each write would write probes without end.
+void DropFinishedProbe(const CoreState& state, Leader& leader) {
+  if (!leader.disk_probe.has_value() || leader.disk_probe->leave_at == kNever) return;
+  CHECK(leader.disk_probe->index <= state.commit);
+  if (!DiskStalls(state)) leader.disk_probe.reset();
+}
+
 }  // namespace
+
+void OnCommitAdvanced(const CoreState& state, Leader& leader) {
+  if (!leader.disk_probe.has_value()) return;
+  DiskProbe& probe = *leader.disk_probe;
+  if (probe.leave_at != kNever || state.commit < probe.index) return;
+  CHECK(probe.appended <= state.now);
+  // If the probe took long, the other disks have stalled too, and this one may recover soon.
+  probe.leave_at =
+      state.now + std::clamp(state.now - probe.appended, state.config.heartbeat_interval,
+                             state.config.election_timeout);
+}
 
 void OnLeaderWoke(CoreState& state) {
   Leader* leader = state.leader();
@@ -69,6 +103,7 @@ void OnLeaderWoke(CoreState& state) {
     SIM_REACHED("raft.leader.stepped_down_without_quorum");
     return BecomeFollower(state, state.term, kNoNode);
   }
+  DropFinishedProbe(state, *leader);
   if (DiskStalls(state)) LeaveForStalledDisk(state, *leader);
   if (state.now >= leader->transfer_deadline) {
     SIM_REACHED("raft.transfer.timed_out");
@@ -85,7 +120,8 @@ Instant LeaderDeadline(const CoreState& state) {
   const Leader* leader = state.leader();
   CHECK(leader != nullptr);
   if (leader->peers.empty()) return kNever;  // nobody to keep in touch with
-  const Instant stall = leader->must_go ? kNever : StallDeadline(state);
+  Instant stall = leader->must_go ? kNever : StallDeadline(state);
+  if (leader->disk_probe.has_value()) stall = std::max(stall, leader->disk_probe->leave_at);
   // Once it has come the heartbeats are soon enough to look again.
   return std::min({leader->heartbeat_at, leader->transfer_deadline, QuorumDeadline(state),
                    stall > state.now ? stall : kNever});

@@ -19,6 +19,9 @@ Instant QuorumDeadline(const CoreState& state);
 void OnLeaderWoke(CoreState& state);
 Instant LeaderDeadline(const CoreState& state);
 
+// Notes when the leader's DiskProbe is committed.
+void OnCommitAdvanced(const CoreState& state, Leader& leader);
+
 // Anything from `from` in this term shows that it is alive and follows.
 void HearPeer(CoreState& state, NodeId from);
 

@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "base/probe.h"
 #include "base/seeded_bug.h"
+#include "raft/core/leader.h"
 #include "raft/core/membership.h"
 #include "raft/core/quorum.h"
 #include "raft/core/reads.h"
@@ -166,6 +167,7 @@ void MaybeCommit(CoreState& state) {
   CHECK(bytes <= leader->uncommitted_bytes);
   leader->uncommitted_bytes -= bytes;
   state.commit = held;
+  OnCommitAdvanced(state, *leader);
   LeaveJoint(state, *leader);
 }
 

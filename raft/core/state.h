@@ -7,6 +7,7 @@
 #include <deque>
 #include <map>
 #include <optional>
+#include <set>
 #include <utility>
 #include <variant>
 #include <vector>
@@ -77,6 +78,15 @@ struct Peer {
   friend bool operator==(const Peer&, const Peer&) = default;
 };
 
+// An entry that a leader with a stalled disk appends, to learn whether the other voters can commit
+// without it. They cannot if their disks stall too, and then no successor would do better.
+struct DiskProbe {
+  LogIndex index;
+  Instant appended{};
+  Instant leave_at = kNever;  // set once it is committed
+  friend bool operator==(const DiskProbe&, const DiskProbe&) = default;
+};
+
 struct Leader {
   std::map<NodeId, Peer> peers;  // every member but this one
   ReadRounds rounds;
@@ -86,6 +96,7 @@ struct Leader {
   Instant transfer_deadline = kNever;
   Instant prefer_from{};  // not before this to a member only for its priority
   bool must_go = false;   // its disk stalls: leads no longer once the transfer is over
+  std::optional<DiskProbe> disk_probe;
   Instant heartbeat_at{};
   bool heartbeat_due = false;  // everybody gets one in this take
   friend bool operator==(const Leader&, const Leader&) = default;
@@ -147,6 +158,10 @@ class CoreState {
   Instant election_at = kNever;
   // CoreConfig::election_timeout, or less between a restart and the first known leader.
   Duration campaign_timeout = config.election_timeout;
+  // After a restart, the voters that may still lead or follow a leader: they have not asked for a
+  // vote, granted one, or been unreachable. No election starts before `early_until` if any is left.
+  std::set<NodeId> silent_voters;
+  Instant early_until{};
   Term last_pre_vote;       // the latest that this run has asked pre-votes for
   Instant doubted_until{};  // lost_entries.h
 

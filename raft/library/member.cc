@@ -12,6 +12,7 @@
 #include "base/text.h"
 #include "raft/library/admission.h"
 #include "raft/library/first_start.h"
+#include "raft/transport/network_wait.h"
 
 namespace conclave::raft::library {
 
@@ -28,7 +29,11 @@ server::ReplicaOptions ReplicaOptionsOf(const Host& host) {
   replica.core.heartbeat_interval = replica.core.election_timeout / 10;
   replica.core.tail_entries_max = std::min(replica.core.tail_entries_max, options.snapshot_every);
   replica.log_keeper = {.entries_max = UINT64_MAX, .bytes_max = SIZE_MAX};  // see SnapshotSaver
-  replica.log_watchdog.stall_max = {};  // a slow disk must not end the user's process
+  for (Duration* wait : {&replica.log_watchdog.stall_max, &replica.flow.leader_stall_max}) {
+    *wait = server::NetworkWait(*wait, options.election_timeout);
+  }
+  replica.log_watchdog.directory = options.directory;
+  replica.log_watchdog.exits = false;  // a slow disk must not end the user's process
   return replica;
 }
 
@@ -40,7 +45,8 @@ Member::Member(const Host& host, Storage* storage, StateMachine* user)
       id_(options_.id),
       storage_(storage),
       machine_(host, user, storage, this),
-      saver_(host, &machine_, storage->snapshots.get(), std::bind_front(&Member::OnSaved, this)) {}
+      saver_(host, &machine_, storage->snapshots.get(), std::bind_front(&Member::OnSaved, this)),
+      promotion_(options_.election_timeout) {}
 
 absl::Status Member::Start() {
   logged_.Add(storage_->recovered.entries);
@@ -259,15 +265,15 @@ void Member::Tick() {
     PutFixed64(data_id, storage_->data_id);
     ProposeOwn({.kind = Envelope::Kind::kStarted, .body = data_id}, {});
   }
+  promotion_.Observe(host_.main->Now(), replica_->core().commit());
   if (leader_ == id_) PromoteNewMember();
-  commit_at_last_tick_ = replica_->core().commit();
 }
 
 void Member::PromoteNewMember() {
   const Core& core = replica_->core();
   for (const PeerStatus& peer : core.Status().peers) {
-    if (!peer.learner || !peer.recently_active || peer.match < commit_at_last_tick_) continue;
-    if (peer.match == LogIndex(0) || !machine_.table().started.contains(peer.id)) continue;
+    if (!peer.learner || !promotion_.KeepsUp(peer)) continue;
+    if (!machine_.table().started.contains(peer.id)) continue;
     if (machine_.table().learners.contains(peer.id)) continue;
     // Without the precondition, a promotion that waited for the learner's removal would add it
     // again.

@@ -18,6 +18,7 @@
 #include "raft/library/snapshot_saver.h"
 #include "raft/library/storage.h"
 #include "raft/library/user_machine.h"
+#include "raft/replica/promotion.h"
 #include "raft/replica/replica.h"
 
 namespace conclave::raft::library {
@@ -56,6 +57,7 @@ class Member : private server::ReplicaOwner, private UserMachine::Observer {
   void OnAppend(const AppendTask& task) override;
   void OnRoleChange(const RoleChange& change) override { SetLeader(change.leader); }
   void OnSnapshotProgress(std::string_view line) override { host_.Log(line); }
+  void OnWarning(std::string_view line) override { host_.Log(line); }
   void OnResult(uint64_t request_id, std::string result) override;
   void OnTableChanged() override;
   void OnApplied(const Entry& last, size_t bytes) override;
@@ -89,6 +91,7 @@ class Member : private server::ReplicaOwner, private UserMachine::Observer {
   Storage* const storage_;
   UserMachine machine_;
   SnapshotSaver saver_;
+  server::PromotionRule promotion_;
   LoggedMembers logged_;
   NodeId leader_;
   Term ready_term_;       // as of the last on_leader_ready
@@ -98,7 +101,6 @@ class Member : private server::ReplicaOwner, private UserMachine::Observer {
   bool own_command_pending_ = false;
   uint64_t snapshots_restored_ = 0;
   std::set<NodeId> upgraded_;  // the peers that last connected with a release after 0.4.0
-  LogIndex commit_at_last_tick_;
   std::map<uint64_t, Reply<Result>> waiting_;  // by request ID
   std::unique_ptr<server::Replica> replica_;
 };

@@ -33,7 +33,7 @@ bool FlowControl::AdmitsOwnWrites() const {
   return !core_->leading() || backlog_->bytes() < 3 * options_.window_bytes;
 }
 
-bool FlowControl::ShouldTransferLeadership(Instant now) {
+bool FlowControl::HasStalledTheCluster(Instant now) {
   const bool moved = std::exchange(applied_, core_->applied()) != core_->applied();
   const bool stalled = core_->leading() && !moved && applied_ < core_->commit() && Room() == 0;
   if (stalled && now - stalled_since_ < options_.leader_stall_max) return false;

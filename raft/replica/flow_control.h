@@ -27,7 +27,7 @@ struct FlowControlOptions {
   // Of deferred messages. Beyond it, writes are rejected with "too many requests", and entries are
   // dropped, which makes the leader send them again.
   size_t deferred_bytes_max = 64 << 20;
-  // A leader that defers writes and applies nothing for this long transfers its leadership.
+  // A leader that defers writes and applies nothing for this long looks for a successor.
   Duration leader_stall_max = Seconds(10);
 };
 
@@ -46,7 +46,7 @@ class FlowControl {
 
   // Returns true, once per leader_stall_max, while this leader's engine stalls the whole cluster.
   // Must be called in every drain.
-  bool ShouldTransferLeadership(Instant now);
+  bool HasStalledTheCluster(Instant now);
 
   // Removes this member's leader priority from `messages` while it would stall as a leader.
   void WithholdPriority(std::vector<raft::Message>& messages) const;
@@ -82,7 +82,7 @@ class FlowControl {
   const std::function<bool()> rebuilding_;
   std::deque<Deferred> deferred_;
   size_t deferred_bytes_ = 0;
-  raft::LogIndex applied_;  // as of the last ShouldTransferLeadership
+  raft::LogIndex applied_;  // as of the last HasStalledTheCluster
   Instant stalled_since_;
 };
 

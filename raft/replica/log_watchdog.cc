@@ -13,31 +13,52 @@ namespace conclave::server {
 namespace {
 
 constexpr int kLooksMax = 10;
+constexpr int kFirstWarningLooks = 2;
+constexpr int kLooksPerWarning = 30;
 
 }  // namespace
 
-LogWatchdog::LogWatchdog(LogWatchdogOptions options, Executor* lane)
-    : options_(std::move(options)), lane_(lane) {}
+LogWatchdog::LogWatchdog(LogWatchdogOptions options, Executor* lane, Hooks hooks)
+    : options_(std::move(options)), lane_(lane), hooks_(std::move(hooks)) {}
 
 LogWatchdog::~LogWatchdog() {
   if (timer_ != 0) lane_->CancelTimer(timer_);
 }
 
 void LogWatchdog::WriteStarted() {
+  if (!writing()) moved_at_ = lane_->Now();
   ++started_;
-  if (timer_ != 0 || options_.stall_max == Duration::zero()) return;
-  looks_in_vain_ = 0;
+  if (timer_ != 0) return;
   done_at_last_look_ = done_;
   LookLater();
 }
 
 void LogWatchdog::WriteDone() {
+  if (looks_in_vain_ >= kFirstWarningLooks) {
+    hooks_.warn(fmt::format("the disk of {} responds again after {:.1f} s", options_.directory,
+                            ToSeconds(waiting_for())));
+  }
   ++done_;
+  if (writing()) moved_at_ = lane_->Now();
   awaits_space_ = false;
+  looks_in_vain_ = 0;
+  looks_alone_ = 0;
 }
 
+Duration LogWatchdog::waiting_for() const {
+  return writing() ? lane_->Now() - moved_at_ : Duration::zero();
+}
+
+Duration LogWatchdog::hung_for() const {
+  return looks_in_vain_ >= kFirstWarningLooks ? waiting_for() : Duration::zero();
+}
+
+bool LogWatchdog::is_blocked() const { return awaits_space_ || looks_in_vain_ >= kLooksMax; }
+
+Duration LogWatchdog::LookInterval() const { return options_.stall_max / kLooksMax; }
+
 void LogWatchdog::LookLater() {
-  timer_ = lane_->RunAt(lane_->Now() + options_.stall_max / kLooksMax, [this] {
+  timer_ = lane_->RunAt(lane_->Now() + LookInterval(), [this] {
     timer_ = 0;
     Look();
   });
@@ -45,18 +66,35 @@ void LogWatchdog::LookLater() {
 
 void LogWatchdog::Look() {
   if (!writing()) return;  // nothing to look after until the next write
-  awaits_space_ = done_ == done_at_last_look_ && disk_full_;
-  const bool in_vain = done_ == done_at_last_look_ && !disk_full_;
-  done_at_last_look_ = done_;
-  looks_in_vain_ = in_vain ? looks_in_vain_ + 1 : 0;
-  if (looks_in_vain_ >= kLooksMax && !SEEDED_BUG(kHungDiskEndured)) {
-    SIM_REACHED("stages.log.disk_hangs");
-    Fatal(
-        fmt::format("a WAL write has not completed for {:.3g} s: the disk of {} is not responding; "
-                    "check the disk, then restart this member",
-                    ToSeconds(options_.stall_max), options_.directory));
-  }
+  const bool moved = std::exchange(done_at_last_look_, done_) != done_;
+  awaits_space_ = !moved && disk_full_;
   LookLater();
+  if (moved || disk_full_) {
+    looks_in_vain_ = 0;
+    looks_alone_ = 0;
+    return;
+  }
+  if (++looks_in_vain_ % kLooksPerWarning == kFirstWarningLooks) {
+    hooks_.warn(fmt::format("the disk of {} has completed no write for {:.0f} s: check the disk{}",
+                            options_.directory, ToSeconds(waiting_for()),
+                            options_.exits ? "; this member exits only if the other voters can "
+                                             "continue without it"
+                                           : ""));
+  }
+  if (!options_.exits) return;
+  hooks_.ask_peers(LookInterval(), [this, done = done_](bool others_work) {
+    if (done == done_ && !disk_full_) OnPeersAnswered(others_work);
+  });
+}
+
+void LogWatchdog::OnPeersAnswered(bool others_work) {
+  if (!others_work && !SEEDED_BUG(kStallOfAllDisksExits)) return;
+  if (++looks_alone_ < kLooksMax || SEEDED_BUG(kHungDiskEndured)) return;
+  SIM_REACHED("stages.log.disk_hangs");
+  Fatal(
+      fmt::format("a WAL write has not completed for {:.3g} s: the disk of {} is not responding; "
+                  "check the disk, then restart this member",
+                  ToSeconds(options_.stall_max), options_.directory));
 }
 
 }  // namespace conclave::server

@@ -1,28 +1,40 @@
-// Ends the process when the disk under the log hangs: a member that can neither write nor fail is
-// of no use to its cluster, and whoever runs it can mend or move what has ended. Told by the raft
-// stage of each write to the log; on the raft lane.
+// Watches the disk under the log. If it hangs while a quorum of the other voters has working disks,
+// the process exits: its clients then move, and an operator or a spare can replace it. Otherwise
+// no client would gain, so the member warns and waits. The raft stage reports each write to the
+// log. Main event loop.
 //
-// It looks several times while a write is under way and counts looks rather than time: a process
-// that was suspended, or whose machine was, has looked once at most and is not ended for it.
+// It checks several times while a write is in progress, and counts checks instead of time. A
+// process that was suspended has checked at most once, so it does not exit for that.
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <string>
+#include <string_view>
 
+#include "absl/functional/any_invocable.h"
 #include "base/executor.h"
 #include "base/time.h"
 
 namespace conclave::server {
 
 struct LogWatchdogOptions {
-  // No write was completed for so long though some are under way; zero: never ends the process.
-  Duration stall_max = Seconds(10);
-  std::string directory = {};  // of the log, for the last words
+  Duration stall_max = Seconds(10);  // without a completed write, while the other disks work
+  std::string directory = {};        // of the log, for messages
+  bool exits = true;                 // or only warns
 };
 
 class LogWatchdog {
  public:
-  LogWatchdog(LogWatchdogOptions options, Executor* lane);
+  using Answer = absl::AnyInvocable<void(bool others_work)>;
+  struct Hooks {
+    // Finds out whether the other voters are a quorum in which no disk has been waiting for
+    // `stalled_after`. Must not call `done` after the watchdog is destroyed.
+    std::function<void(Duration stalled_after, Answer done)> ask_peers;
+    std::function<void(std::string_view line)> warn;
+  };
+
+  LogWatchdog(LogWatchdogOptions options, Executor* lane, Hooks hooks);
   ~LogWatchdog();
   LogWatchdog(const LogWatchdog&) = delete;
   LogWatchdog& operator=(const LogWatchdog&) = delete;
@@ -34,21 +46,31 @@ class LogWatchdog {
   // The log's own disk is full, as far as the log knows: what it writes may wait for room, which is
   // no hang. What else is short of space, on whichever disk, is no reason to endure one.
   void SetDiskFull(bool full) { disk_full_ = full; }
-  // Returns true if the disk is full, and no write has completed between the last two checks.
-  bool awaits_space() const { return awaits_space_; }
+
+  // Returns the time since the disk last made progress, or zero if no write is in progress.
+  Duration waiting_for() const;
+  // Like waiting_for, but zero until the watchdog has warned of a hang.
+  Duration hung_for() const;
+  // Returns true if a write waits for space, or has been waiting for stall_max.
+  bool is_blocked() const;
 
  private:
+  Duration LookInterval() const;
   void LookLater();
   void Look();
+  void OnPeersAnswered(bool others_work);
 
   const LogWatchdogOptions options_;
   Executor* const lane_;
+  const Hooks hooks_;
   bool disk_full_ = false;
   bool awaits_space_ = false;
   uint64_t started_ = 0;
   uint64_t done_ = 0;
   uint64_t done_at_last_look_ = 0;
+  Instant moved_at_;
   int looks_in_vain_ = 0;  // in a row
+  int looks_alone_ = 0;    // those of them at which the other disks worked
   TimerId timer_ = 0;
 };
 

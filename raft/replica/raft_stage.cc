@@ -43,6 +43,11 @@ void RaftStage::SnapshotFetched(const raft::LogStart& start) {
   Enqueue(raft::SnapshotFetched{start});
 }
 void RaftStage::Transfer(raft::NodeId target) { Enqueue(raft::TransferRequested{target}); }
+void RaftStage::PeerSending(raft::NodeId peer) { Enqueue(raft::PeerSending{peer}); }
+
+void RaftStage::TakeOver(raft::NodeId leader, raft::Term term) {
+  Enqueue(raft::Received{{leader, core_->Status().id, term, raft::TimeoutNow{}}});
+}
 
 // The core judges the rest, but cannot read payloads.
 void RaftStage::Receive(raft::Message message) {
@@ -76,9 +81,7 @@ void RaftStage::Drain() {
   for (raft::Message& message : flow_->TakeDeferred()) {
     core_->Step(now, raft::Received{std::move(message)});
   }
-  if (flow_->ShouldTransferLeadership(now)) {
-    core_->Step(now, raft::TransferRequested{raft::kNoNode});
-  }
+  if (flow_->HasStalledTheCluster(now)) owner_->OnApplyStalled();
 
   std::vector<raft::Proposal> proposals = owner_->TakeProposals(core_->term(), core_->leading());
   if (!proposals.empty()) core_->Step(now, raft::Proposed{std::move(proposals)});
@@ -91,11 +94,15 @@ void RaftStage::Drain() {
 
 void RaftStage::Step(Instant now, Event event) {
   if (auto* received = std::get_if<raft::Received>(&event)) {
-    // The responses would pile up behind the write for as long as the disk is full.
-    const auto& body = received->message.body;
-    if (watchdog_->awaits_space() && (std::holds_alternative<raft::AppendRequest>(body) ||
-                                      std::holds_alternative<raft::VoteRequest>(body))) {
+    // The responses would pile up behind the write for as long as it waits.
+    auto& body = received->message.body;
+    if (watchdog_->is_blocked() && (std::holds_alternative<raft::AppendRequest>(body) ||
+                                    std::holds_alternative<raft::VoteRequest>(body))) {
       return;
+    }
+    auto* response = std::get_if<raft::HeartbeatResponse>(&body);
+    if (response != nullptr && owner_->IgnoresPriorityOf(received->message.from)) {
+      response->priority = 0;
     }
     if (!flow_->Admit(received->message)) return;
   } else if (const auto* unreachable = std::get_if<raft::PeerUnreachable>(&event)) {

@@ -32,6 +32,11 @@ class RaftStageOwner {
   // The core was due to be woken so long ago: the lane was busy.
   virtual void OnWokeLate(Duration late) = 0;
 
+  // Reports that this leader's state machine has stalled all writes for a while.
+  virtual void OnApplyStalled() = 0;
+  // Returns true if leadership must not move to `peer` because of its leader priority.
+  virtual bool IgnoresPriorityOf(raft::NodeId peer) const = 0;
+
   // A write to the log is about to be handed over, before anything that was drained with it.
   virtual void OnAppend(const raft::AppendTask& task) = 0;
 
@@ -67,6 +72,9 @@ class RaftStage {
   void Compacted(raft::LogIndex index);
   void SnapshotFetched(const raft::LogStart& start);
   void Transfer(raft::NodeId target);
+  // Starts an election as if `leader` had transferred its leadership of `term` to this member.
+  void TakeOver(raft::NodeId leader, raft::Term term);
+  void PeerSending(raft::NodeId peer);
 
   const raft::Core& core() const { return *core_; }
 

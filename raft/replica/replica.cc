@@ -1,9 +1,12 @@
 #include "raft/replica/replica.h"
 
+#include <functional>
+#include <set>
 #include <utility>
 
 #include "base/random.h"
 #include "base/seeded_bug.h"
+#include "raft/transport/link_monitor.h"
 
 namespace conclave::server {
 
@@ -27,6 +30,7 @@ SnapshotFetcherOptions FetcherOptions(const ReplicaOptions& options) {
 
 Replica::Replica(const ReplicaOptions& options, const Parts& parts, raft::RecoveredState recovered)
     : parts_(parts),
+      election_timeout_(options.core.election_timeout),
       errors_(options.errors),
       backlog_(recovered),
       log_keeper_(
@@ -45,7 +49,9 @@ Replica::Replica(const ReplicaOptions& options, const Parts& parts, raft::Recove
               .first_read_id = FirstId(options.seed, "read") / 2,
               .errors = errors_},
              parts.main, [this] { stage_.Wake(); }),
-      log_watchdog_(options.log_watchdog, parts.main),
+      log_watchdog_(options.log_watchdog, parts.main,
+                    {.ask_peers = std::bind_front(&Replica::AskAboutDisks, this),
+                     .warn = std::bind_front(&ReplicaOwner::OnWarning, parts.owner)}),
       snapshot_source_(
           options.snapshot_source, parts.main, parts.background, parts.machine, &core_,
           {.hold_log = [this](std::optional<raft::LogIndex> from) { log_keeper_.Hold(from); },
@@ -70,7 +76,20 @@ Replica::Replica(const ReplicaOptions& options, const Parts& parts, raft::Recove
                  .core = &core_,
                  .role = &role_,
                  .raft_stage = &stage_,
-                 .errors = &errors_}) {
+                 .errors = &errors_}),
+      health_(options.core.id, parts.main, parts.peers, &core_,
+              {.report = std::bind_front(&Replica::OwnHealth, this),
+               .hand_over = [this](raft::NodeId to,
+                                   raft::Term term) { takeover_.OnRequest(to, term); }}),
+      takeover_({.member = options.core.id,
+                 .election_timeout = election_timeout_,
+                 .executor = parts.main,
+                 .core = &core_,
+                 .role = &role_,
+                 .raft_stage = &stage_,
+                 .health = &health_,
+                 .warn = std::bind_front(&ReplicaOwner::OnWarning, parts.owner)}) {
+  parts.peers->SetLinkObserver(std::bind_front(&Replica::OnLinks, this));
   parts.peers->SetHandler(PeerMethod::kSnapshotChunk,
                           [this](std::string_view request, PeerCalls::Answer answer) {
                             if (parts_.owner->IsQuarantined()) {
@@ -80,7 +99,54 @@ Replica::Replica(const ReplicaOptions& options, const Parts& parts, raft::Recove
                           });
 }
 
-Replica::~Replica() { parts_.peers->SetHandler(PeerMethod::kSnapshotChunk, nullptr); }
+Replica::~Replica() {
+  parts_.peers->SetHandler(PeerMethod::kSnapshotChunk, nullptr);
+  parts_.peers->SetLinkObserver(nullptr);
+}
+
+void Replica::OnLinks(const LinkReport& report) {
+  for (const auto& [peer, link] : report.links) {
+    if (link.in_large_message) stage_.PeerSending(peer);
+  }
+  takeover_.OnLinks(report);
+}
+
+HealthReport Replica::OwnHealth() const {
+  return {.term = core_.term(),
+          .last_index = core_.last_index(),
+          .applied = core_.applied(),
+          .backlog_bytes = backlog_.bytes(),
+          .disk_waiting_for = log_watchdog_.waiting_for(),
+          .can_lead = core_.can_lead() && !parts_.owner->IsUnfitToLead(),
+          .leader_is_late = takeover_.LeaderIsLate()};
+}
+
+// A peer of an earlier release cannot report its disk, but would have exited if that hung.
+void Replica::AskAboutDisks(Duration stalled_after, LogWatchdog::Answer done) {
+  health_.Ask({.peers = health_.OtherVoters(), .timeout = election_timeout_},
+              [this, stalled_after, done = std::move(done)](const HealthAnswers& answers) mutable {
+                std::set<raft::NodeId> working;
+                for (const auto& [peer, answer] : answers) {
+                  if (!answer.report || answer.report->disk_waiting_for < stalled_after) {
+                    working.insert(peer);
+                  }
+                }
+                done(health_.IsQuorum(working));
+              });
+}
+
+// If all members are stuck in the same entries, a successor would stall the cluster too.
+void Replica::OnApplyStalled() {
+  const auto hand_over = [this, term = core_.term()](const HealthAnswers& answers) {
+    for (const auto& [peer, answer] : answers) {
+      const bool is_ahead =
+          !answer.report || (answer.report->can_lead && answer.report->applied > core_.applied() &&
+                             answer.report->backlog_bytes <= backlog_.bytes() / 2);
+      if (is_ahead && core_.term() == term) return stage_.Transfer(peer);
+    }
+  };
+  health_.Ask({.peers = health_.OtherVoters(), .timeout = election_timeout_}, hand_over);
+}
 
 void Replica::OnApplied(const raft::Entry& last, size_t bytes) {
   backlog_.OnApplied(last.index);
@@ -109,6 +175,7 @@ Replica::Stats Replica::stats() const {
           .proposals_failed = proposer_.failed_total(),
           .slow_read_indexes = reads_.slow_total(),
           .wal_busy = log_watchdog_.writing(),
+          .wal_hung_for = log_watchdog_.hung_for(),
           .snapshots_sent = snapshot_source_.stats(),
           .snapshots_fetched = snapshot_fetcher_.stats(),
           .log_held_for_snapshots = snapshot_source_.held()};

@@ -17,12 +17,14 @@
 #include "raft/replica/leadership_transfer.h"
 #include "raft/replica/log_keeper.h"
 #include "raft/replica/log_watchdog.h"
+#include "raft/replica/peer_health.h"
 #include "raft/replica/proposer.h"
 #include "raft/replica/raft_stage.h"
 #include "raft/replica/read_gate.h"
 #include "raft/replica/snapshot_fetcher.h"
 #include "raft/replica/snapshot_source.h"
 #include "raft/replica/state_machine.h"
+#include "raft/replica/takeover.h"
 #include "raft/transport/error_values.h"
 #include "raft/transport/peer_calls.h"
 #include "raft/transport/transport.h"
@@ -58,9 +60,13 @@ class ReplicaOwner {
   // Reports the progress of a snapshot transfer as a line for the log.
   virtual void OnSnapshotProgress(std::string_view /*line*/) {}
   virtual void OnSnapshotSent(Duration /*elapsed*/) {}
+  // Reports a stalled disk or a bad link as a line for the log.
+  virtual void OnWarning(std::string_view /*line*/) {}
 
   // Returns true if the state is known to be wrong, so that no member may fetch it.
   virtual bool IsQuarantined() const { return false; }
+  // Returns true if this member would hand leadership over at once, so it should not ask for it.
+  virtual bool IsUnfitToLead() const { return IsQuarantined(); }
   // Returns true while entries are held for a state that replaces the present one. Flow control
   // then does not limit them.
   virtual bool IsRebuilding() const { return false; }
@@ -113,6 +119,7 @@ class Replica : private RaftStageOwner {
     uint64_t proposals_failed = 0;
     uint64_t slow_read_indexes = 0;
     bool wal_busy = false;
+    Duration wal_hung_for{};
     SnapshotSourceStats snapshots_sent;
     SnapshotFetcherStats snapshots_fetched;
     std::optional<raft::LogIndex> log_held_for_snapshots;
@@ -123,6 +130,8 @@ class Replica : private RaftStageOwner {
   std::vector<raft::Proposal> TakeProposals(raft::Term term, bool leading) override;
   std::optional<raft::ReadId> TakeRead() override { return reads_.TakeRead(); }
   void OnWokeLate(Duration late) override { parts_.owner->OnWokeLate(late); }
+  void OnApplyStalled() override;
+  bool IgnoresPriorityOf(raft::NodeId peer) const override { return takeover_.HasReplaced(peer); }
   void OnAppend(const raft::AppendTask& task) override;
   void OnRoleChange(const raft::RoleChange& change) override;
   void OnProposalsFailed(const std::vector<raft::ProposalFailed>& failed) override;
@@ -132,7 +141,13 @@ class Replica : private RaftStageOwner {
   void OnFetchSnapshot(const raft::SnapshotWanted& wanted) override;
   void OnApply(std::vector<raft::Entry> entries) override;
 
+  void OnLinks(const LinkReport& report);
+  HealthReport OwnHealth() const;
+  // Calls `done` with true if the other voters are a quorum whose disks work.
+  void AskAboutDisks(Duration stalled_after, LogWatchdog::Answer done);
+
   const Parts parts_;
+  const Duration election_timeout_;
   const raft::ErrorValues errors_;
   raft::RoleChange role_;
   Backlog backlog_;
@@ -146,6 +161,8 @@ class Replica : private RaftStageOwner {
   FlowControl flow_;
   RaftStage stage_;
   LeadershipTransfer transfer_;
+  PeerHealth health_;
+  Takeover takeover_;
 };
 
 }  // namespace conclave::server

@@ -32,7 +32,10 @@ enum class PeerMethod : uint8_t {
   kValues = 11,          // peerpb.ValuesRequest and Response
   kDiskReport = 12,      // peerpb.DiskReport, in both directions
   kHistory = 13,         // nothing, and peerpb.HistoryResponse
+  kHealth = 14,          // raft/replica/peer_health.h
 };
+
+struct LinkReport;  // raft/transport/link_monitor.h
 
 class PeerCalls {
  public:
@@ -44,6 +47,11 @@ class PeerCalls {
 
   // Who answers the questions of one method; nullptr for nobody, and the asker gets Unimplemented.
   virtual void SetHandler(PeerMethod method, Handler handler) = 0;
+
+  // Sets the function that gets the quality of all links five times per election timeout, or
+  // removes it with nullptr. A transport that measures nothing never calls it.
+  using LinkObserver = absl::AnyInvocable<void(const LinkReport& report)>;
+  virtual void SetLinkObserver(LinkObserver /*observer*/) {}
 
   // Since when questions can be sent to `peer` without a break; nothing if they cannot now.
   virtual std::optional<Instant> ConnectedSince(raft::NodeId peer) const = 0;

@@ -60,7 +60,8 @@ health::Member HealthFactsOf(const MemberFacts& facts, uint64_t own_leader) {
   }
   member.leader = facts.status->leader();
   member.term = facts.status->raftterm();
-  member.is_stalled = facts.vitals && facts.vitals->disk_stalled();
+  member.disk_hangs = facts.vitals && facts.vitals->wal_hung_seconds() > 0;
+  member.is_stalled = member.disk_hangs || (facts.vitals && facts.vitals->disk_stalled());
   member.has_figures = true;
   member.commit_index = facts.status->raftindex();
   member.applied_index = facts.status->raftappliedindex();
@@ -76,7 +77,9 @@ bool LeaderHasQuorum(const ClusterFacts& facts, const health::Quorum& quorum) {
   const MemberFacts& leader = MemberWithId(facts, quorum.leader->id);
   const auto votes = [&facts](uint64_t id) {
     const MemberFacts& member = MemberWithId(facts, id);
-    return member.id == id && member.votes && !(member.vitals && member.vitals->disk_stalled());
+    const bool stores = !member.vitals ||
+                        (!member.vitals->disk_stalled() && member.vitals->wal_hung_seconds() == 0);
+    return member.id == id && member.votes && stores;
   };
   return quorum.may_work_elsewhere && leader.vitals &&
          1 + std::ranges::count_if(leader.vitals->connected_peers(), votes) >= quorum.needed;

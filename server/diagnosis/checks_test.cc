@@ -350,6 +350,15 @@ TEST(DiagnosisTest, AStalledVoterDoesNotCountForTheQuorum) {
   EXPECT_EQ(Diagnose(facts).health(), Reported::UNAVAILABLE);
 }
 
+TEST(DiagnosisTest, HungDisksAreReportedAndDoNotCountForTheQuorum) {
+  ClusterFacts facts = Healthy(3);
+  facts.members[1].vitals->set_wal_hung_seconds(5);
+  EXPECT_THAT(Found(facts), ElementsAre("tolerance", "disk"));
+  EXPECT_NE(Diagnose(facts).health(), Reported::UNAVAILABLE);
+  facts.members[2].vitals->set_wal_hung_seconds(5);
+  EXPECT_EQ(Diagnose(facts).health(), Reported::UNAVAILABLE);
+}
+
 TEST(DiagnosisTest, AZoneIsReportedIfItsLossWouldCostTheQuorum) {
   const auto found = [](const std::string& zones) {
     ClusterFacts facts = Healthy(zones.size());

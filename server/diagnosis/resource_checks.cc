@@ -57,6 +57,12 @@ Check CheckDisks(const ClusterFacts& facts) {
                  fmt::format("{} takes {} ms to sync its WAL.", member.name, sync_ms),
                  "Stop other writers on its disk, or move --wal-dir to a faster one.");
     }
+    if (member.vitals->wal_hung_seconds() > 0) {
+      AddFinding(check, member.is_replica ? health::kFault : health::kDanger, member.name,
+                 fmt::format("The disk of {} has completed no write for {} s.", member.name,
+                             member.vitals->wal_hung_seconds()),
+                 "Check its storage. The member continues by itself if the disk responds again.");
+    }
     if (member.vitals->disk_stalled()) {
       AddFinding(
           check, member.is_replica ? health::kFault : health::kDanger, member.name,

@@ -158,6 +158,10 @@ void ServerMetrics::AddWriteFailureSeries() {
       "conclave_disk_stalled",
       "1 while this member stores no writes and serves no clients, because its disk is full.",
       &R::disk_stalled);
+  AddGaugeOf(
+      "conclave_wal_hung_seconds",
+      "For how long the disk has completed no WAL write, once that is over 2 s. Otherwise 0.",
+      &R::wal_hung_seconds);
   AddGaugeOf("conclave_large_leases",
              "Leases with at least 80% of the keys that fit the memory limit.", &R::large_leases);
 }

@@ -52,6 +52,7 @@ struct ServerReading {
   uint64_t disk_free_bytes = 0;
   bool disk_short = false;
   bool disk_stalled = false;
+  int64_t wal_hung_seconds = 0;
   uint64_t large_leases = 0;
   // Divergence (docs/internals/integrity.md).
   bool fenced = false;

@@ -148,6 +148,16 @@ TEST_F(FlowControlTest, ALeaderWhoseEngineIsStuckTransfersItsLeadership) {
   EXPECT_TRUE(puts[0]->ok());
 }
 
+TEST_F(FlowControlTest, ALeaderStaysIfEveryEngineIsStuck) {
+  Start();
+  const raft::Term term = node(leader_).core().term();
+  for (size_t member = 0; member < cluster_->size(); ++member) node(member).apply().Hold();
+  for (size_t member = 0; member < cluster_->size(); ++member) Puts(member, 30);
+  cluster_->Run(Seconds(35));
+  ASSERT_GE(Unapplied(leader_), 2 * kWindowPuts);
+  EXPECT_EQ(node(leader_).core().term(), term);
+}
+
 TEST_F(FlowControlTest, ForwardedWritesAreRejectedWhenTooManyAreDeferred) {
   Start({.deferred_bytes_max = kValueBytes});
   node(leader_).apply().Hold();

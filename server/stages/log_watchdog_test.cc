@@ -16,7 +16,12 @@ constexpr const char* kLastWords =
 class LogWatchdogTest : public testing::Test {
  protected:
   ManualExecutor lane_;
-  LogWatchdog watchdog_{{.stall_max = Seconds(10), .directory = "wal"}, &lane_};
+  bool others_work_ = true;
+  std::vector<std::string> warnings_;
+  const LogWatchdog::Hooks hooks_{
+      .ask_peers = [this](Duration, LogWatchdog::Answer done) { done(others_work_); },
+      .warn = [this](std::string_view line) { warnings_.emplace_back(line); }};
+  LogWatchdog watchdog_{{.stall_max = Seconds(10), .directory = "wal"}, &lane_, hooks_};
 };
 
 using LogWatchdogDeathTest = LogWatchdogTest;
@@ -76,11 +81,63 @@ TEST_F(LogWatchdogDeathTest, AFullDiskIsNoHungOne) {
   EXPECT_EXIT(lane_.Advance(Seconds(2)), testing::ExitedWithCode(1), kLastWords);
 }
 
-TEST_F(LogWatchdogTest, ZeroIsNever) {
-  LogWatchdog never({.stall_max = Duration::zero(), .directory = "wal"}, &lane_);
+TEST_F(LogWatchdogTest, OnlyWarnsIfItMustNotExit) {
+  LogWatchdog never({.directory = "wal", .exits = false}, &lane_, hooks_);
   never.WriteStarted();
-  lane_.Advance(Seconds(1000));
+  lane_.Advance(Seconds(100));
+  EXPECT_EQ(warnings_.size(), 4u);
 }
+
+TEST_F(LogWatchdogTest, WarnsAndWaitsWhileTheOtherDisksHangToo) {
+  others_work_ = false;
+  watchdog_.WriteStarted();
+  lane_.Advance(Milliseconds(1500));
+  EXPECT_EQ(watchdog_.hung_for(), Duration::zero());
+  lane_.Advance(Milliseconds(18'500));
+  EXPECT_EQ(watchdog_.hung_for(), Seconds(20));
+  watchdog_.WriteDone();
+  EXPECT_EQ(watchdog_.hung_for(), Duration::zero());
+  ASSERT_EQ(warnings_.size(), 2u);
+  EXPECT_TRUE(warnings_[0].starts_with("the disk of wal has completed no write for 2 s"));
+  EXPECT_EQ(warnings_[1], "the disk of wal responds again after 20.0 s");
+}
+
+TEST_F(LogWatchdogDeathTest, CountsFromTheRecoveryOfTheOtherDisks) {
+  others_work_ = false;
+  watchdog_.WriteStarted();
+  lane_.Advance(Seconds(20));
+  others_work_ = true;
+  lane_.Advance(Seconds(9));
+  EXPECT_EXIT(lane_.Advance(Seconds(1)), testing::ExitedWithCode(1), kLastWords);
+}
+
+// Holds the syncs of the first `hung` of `members` for a minute, and expects no exit or election.
+void ExpectToOutlastHungDisks(size_t members, size_t hung) {
+  TestCluster cluster(members, 1);
+  ASSERT_TRUE(cluster.RunUntilLeader());
+  cluster.Run(Seconds(1));
+  const size_t leader = cluster.leader();
+  const raft::Term term = cluster.node(leader).core().term();
+  for (size_t i = 0; i < hung; ++i) cluster.disk((leader + i) % members).HoldSyncs(true);
+  cluster.Put(leader, "key", "value", std::make_shared<absl::Status>());
+  cluster.Run(Seconds(60));
+  EXPECT_GE(cluster.node(leader).stats().wal_hung_for, Seconds(59));
+  for (size_t i = 0; i < members; ++i) {
+    cluster.disk(i).HoldSyncs(false);
+    cluster.disk(i).ReleaseSync();
+  }
+  cluster.Run(Seconds(2));
+  for (size_t i = 0; i < members; ++i) {
+    EXPECT_EQ(cluster.node(i).core().term(), term);
+    EXPECT_EQ(cluster.Get(i, "key"), "value");
+  }
+}
+
+TEST(LogWatchdogNodeTest, NoMemberExitsWhileAllDisksHang) { ExpectToOutlastHungDisks(3, 3); }
+
+TEST(LogWatchdogNodeTest, NoMemberExitsThatTheQuorumNeeds) { ExpectToOutlastHungDisks(3, 2); }
+
+TEST(LogWatchdogNodeTest, TheOnlyMemberDoesNotExit) { ExpectToOutlastHungDisks(1, 1); }
 
 // The whole way: a member whose disk holds its writes ends itself, and not because of its peers.
 TEST(LogWatchdogNodeDeathTest, AMemberWhoseDiskHangsEndsItself) {
@@ -116,7 +173,7 @@ TEST(LogWatchdogNodeDeathTest, WantOfSpaceElsewhereIsNoReasonToEndureAHang) {
 }
 
 // The log is truncated after a flush. No append follows, so only the release is left to watch.
-TEST(LogWatchdogNodeDeathTest, ADiskThatHangsInAReleaseEndsTheProcess) {
+TEST(LogWatchdogNodeTest, NoticesADiskThatHangsInARelease) {
   NodeOptions options;
   options.log_watchdog.directory = "wal";
   options.log_keeper.entries_max = 2;
@@ -135,7 +192,8 @@ TEST(LogWatchdogNodeDeathTest, ADiskThatHangsInAReleaseEndsTheProcess) {
   cluster.Run(Seconds(2));
   ASSERT_GT(cluster.node(0).core().Status().first_index, before.first_index);
   ASSERT_EQ(cluster.node(0).core().Status().last_index, before.last_index);
-  EXPECT_EXIT(cluster.Run(Seconds(12)), testing::ExitedWithCode(1), kLastWords);
+  cluster.Run(Seconds(12));
+  EXPECT_GT(cluster.node(0).stats().wal_hung_for, Seconds(10));
 }
 
 }  // namespace

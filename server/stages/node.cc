@@ -274,6 +274,7 @@ NodeStats Node::stats() const {
                   .slow_applies = apply_.slow_total(),
                   .slow_read_indexes = replica.slow_read_indexes,
                   .wal_busy = replica.wal_busy,
+                  .wal_hung_for = replica.wal_hung_for,
                   .snapshots_sent = replica.snapshots_sent,
                   .snapshots_fetched = replica.snapshots_fetched,
                   .log_held_for_snapshots = replica.log_held_for_snapshots};
@@ -307,6 +308,10 @@ void Node::OnSnapshotProgress(std::string_view line) {
 void Node::OnSnapshotSent(Duration elapsed) {
   observers_.Notify(&NodeObserver::OnSnapshotSent, elapsed);
 }
+
+void Node::OnWarning(std::string_view line) { observers_.Notify(&NodeObserver::OnWarning, line); }
+
+bool Node::IsUnfitToLead() const { return fenced() || space_.low() || repair_->corrupt(); }
 
 bool Node::IsReadReplica(raft::NodeId member) const {
   return storage_->store->roster().replicas.contains(member.value());

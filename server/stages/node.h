@@ -138,7 +138,9 @@ class Node : private ReplicaOwner {
   void OnWokeLate(Duration late) override;
   void OnSnapshotProgress(std::string_view line) override;
   void OnSnapshotSent(Duration elapsed) override;
+  void OnWarning(std::string_view line) override;
   bool IsQuarantined() const override { return fenced(); }
+  bool IsUnfitToLead() const override;
   bool IsRebuilding() const override { return rebuild_.under_way() && apply_.holding(); }
   bool TakesSnapshot(const raft::LogStart& start) override { return rebuild_.Take(start); }
   bool IsReadReplica(raft::NodeId member) const override;

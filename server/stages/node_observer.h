@@ -33,6 +33,8 @@ class NodeObserver {
   virtual void OnSnapshotNews(std::string_view /*line*/) {}
   // Reports that a corrupt file was found or repaired, as a line for the log.
   virtual void OnCorruption(std::string_view /*line*/) {}
+  // Reports a stalled disk or a bad link, as a line for the log.
+  virtual void OnWarning(std::string_view /*line*/) {}
   // Report durations, for the metrics.
   virtual void OnSnapshotSent(Duration /*elapsed*/) {}
   virtual void OnStoreCommit(Duration /*elapsed*/) {}

@@ -23,7 +23,8 @@ struct NodeStats {
   uint64_t late_heartbeats = 0;  // sent more than one heartbeat interval late
   uint64_t slow_applies = 0;
   uint64_t slow_read_indexes = 0;
-  bool wal_busy = false;  // a write to the WAL is in progress
+  bool wal_busy = false;    // a write to the WAL is in progress
+  Duration wal_hung_for{};  // see LogWatchdog::hung_for
   SnapshotSourceStats snapshots_sent = {};
   SnapshotFetcherStats snapshots_fetched = {};
   // The log after this index is kept for members that catch up from this member's snapshots.

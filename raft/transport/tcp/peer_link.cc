@@ -74,11 +74,11 @@ void PeerLink::DialAtAll() {
   PauseAndRedial(Duration(0));
 }
 
-void PeerLink::Reconnect(Duration pause) {
+void PeerLink::Reconnect() {
   if (!open_) return;
   open_ = false;
   DropStream();
-  PauseAndRedial(pause);
+  PauseAndRedial(Duration(0));
   ReportDown(/*was_open=*/true);
 }
 
@@ -149,7 +149,7 @@ void PeerLink::SendCall(const CallFrame& call) {
 }
 
 void PeerLink::Tick() {
-  if (open_) stream_->Tick(PeerStream::Pings::kAlways);
+  if (open_) stream_->Tick();
 }
 
 void PeerLink::Stop() {
@@ -361,7 +361,9 @@ absl::Status PeerLink::OnFrame(const PeerFrame& frame) {
   return absl::OkStatus();
 }
 
-void PeerLink::OnRoundTrip(Duration elapsed) { context_->options->round_trip(peer_.id, elapsed); }
+void PeerLink::OnPong(Instant sent) {
+  context_->options->round_trip(peer_.id, context_->loop->Now() - sent);
+}
 
 void PeerLink::OnStreamClosed(const absl::Status& why) {
   CancelTimer();

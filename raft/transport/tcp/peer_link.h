@@ -64,8 +64,6 @@ class PeerLink : private PeerStreamOwner {
   // Open, and nothing says that the other end may have given it up already: what is sent over such
   // a connection is lost without a word.
   bool sound() const { return open_ && !stream_->quiet() && stream_->answered() >= doubted_at_; }
-  // See PeerStream::congested.
-  bool congested() const { return open_ && stream_->congested(); }
   // Since when it is open. Requires open().
   Instant open_since() const { return open_since_; }
 
@@ -75,8 +73,8 @@ class PeerLink : private PeerStreamOwner {
   // then nobody else may be left to say so. It may also be wrong: its URLs are tried after the
   // others, until it says something else.
   void SetSaidUrls(std::vector<std::string> urls);
-  // Closes an open connection with all that is queued, and dials again after `pause`.
-  void Reconnect(Duration pause = {});
+  // Closes an open connection with all that is queued, and dials again.
+  void Reconnect();
   // This process stood still, so that the peer may have taken it for dead: the connection is not
   // sound before the peer has answered a ping.
   void Doubt();
@@ -101,7 +99,7 @@ class PeerLink : private PeerStreamOwner {
  private:
   absl::StatusOr<size_t> OnHandshakeBytes(std::string_view input) override;
   absl::Status OnFrame(const PeerFrame& frame) override;
-  void OnRoundTrip(Duration elapsed) override;
+  void OnPong(Instant sent) override;
   void OnStreamClosed(const absl::Status& why) override;
 
   // What this member says of itself.

@@ -19,6 +19,7 @@ namespace {
 // A misconfigured neighbour dials twice a second; its line is written this often.
 constexpr Duration kRefusalLogPause = Seconds(30);
 constexpr size_t kRefusalsRememberedMax = 64;
+static_assert(kSilentTicksMax == kLinkTicksPerElectionTimeout);
 
 }  // namespace
 
@@ -42,7 +43,8 @@ PeerNetwork::PeerNetwork(EventLoop* loop, Executor* background, PeerNetworkOptio
       options_(std::move(options)),
       context_{.loop = loop, .background = background, .options = &options_},
       random_(options_.seed),
-      calls_(loop, options_.errors.timeout) {}
+      calls_(loop, options_.errors.timeout),
+      links_(options_.election_timeout) {}
 
 PeerNetwork::~PeerNetwork() {
   *alive_ = false;
@@ -98,7 +100,6 @@ void PeerNetwork::Accept(std::unique_ptr<ByteStream> socket) {
 
 void PeerNetwork::Send(std::vector<raft::Message> messages) {
   DoubtAfterStandstill();
-  if (loop_->Now() < claims_priority_from_) raft::WithholdPriority(messages);
   size_t addressed = 0;
   for (auto& [id, peer] : peers_) addressed += peer.link->Send(messages);
   if (addressed == messages.size()) return;
@@ -422,6 +423,10 @@ void PeerNetwork::OnCall(PeerSession* session, const CallFrame& call) {
   });
 }
 
+void PeerNetwork::OnPong(PeerSession* session, Instant sent) {
+  links_.OnPong(session->peer(), sent, loop_->Now());
+}
+
 void PeerNetwork::OnRefused(const std::string& line) {
   ++counters_.connections_refused;
   LogRefusal(line);
@@ -500,28 +505,17 @@ void PeerNetwork::ArmTick() {
 
 void PeerNetwork::Tick() {
   ForgetStrangers();
+  std::map<raft::NodeId, LinkTraffic> traffic;
+  for (const auto& [id, peer] : peers_) {
+    const PeerStats stats = StatsOf(peer);
+    traffic[id] = {.bytes = stats.bytes_sent + stats.bytes_received,
+                   .in_large_message = peer.session != nullptr && peer.session->in_large_frame()};
+  }
+  const LinkReport report = links_.Tick(loop_->Now(), traffic);
   for (auto& [id, peer] : peers_) peer.link->Tick();
   // A session that is found silent leaves the map.
   for (auto next = sessions_.begin(); next != sessions_.end();) (next++)->second->Tick();
-  WithdrawIfCongested();
-}
-
-// A leader with too little bandwidth delays every request without limit, but its queued messages
-// keep arriving, so no election begins. If all links are congested, the cause is probably here. If
-// it is the load instead, the next leader is no better, so this does not repeat soon.
-void PeerNetwork::WithdrawIfCongested() {
-  int congested = 0;
-  for (const auto& [id, peer] : peers_) {
-    if (peer.link->open() && !peer.link->congested()) return;
-    if (peer.link->open()) ++congested;
-  }
-  if (congested < 2 || loop_->Now() < next_withdrawal_) return;
-  next_withdrawal_ = loop_->Now() + 60 * options_.election_timeout;
-  claims_priority_from_ = loop_->Now() + 600 * options_.election_timeout;
-  options_.log(
-      "messages to all members take over an election timeout: disconnecting so that they can elect "
-      "another leader; check this member's network");
-  for (auto& [id, peer] : peers_) peer.link->Reconnect(3 * options_.election_timeout);
+  if (link_observer_) link_observer_(report);
 }
 
 // ---- Numbers. ----

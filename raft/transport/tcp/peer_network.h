@@ -17,6 +17,7 @@
 #include "base/net/event_loop.h"
 #include "base/net/listener.h"
 #include "base/random.h"
+#include "raft/transport/link_monitor.h"
 #include "raft/transport/peer_calls.h"
 #include "raft/transport/tcp/call_table.h"
 #include "raft/transport/tcp/peer_link.h"
@@ -72,6 +73,7 @@ class PeerNetwork : public raft::Transport,
   // PeerCalls. Of ErrorValues, too_many_requests if too many calls wait, and request_too_large if
   // the request does not fit a frame.
   void SetHandler(PeerMethod method, Handler handler) override;
+  void SetLinkObserver(LinkObserver observer) override { link_observer_ = std::move(observer); }
   std::optional<Instant> ConnectedSince(raft::NodeId peer) const override;
   void CallPeer(raft::NodeId peer, PeerMethod method, std::string request, Duration timeout,
                 Answer answer) override;
@@ -126,6 +128,7 @@ class PeerNetwork : public raft::Transport,
   void OnSessionOpened(PeerSession* session) override;
   void OnMessages(PeerSession* session, std::vector<raft::Message>& messages) override;
   void OnCall(PeerSession* session, const CallFrame& call) override;
+  void OnPong(PeerSession* session, Instant sent) override;
   void OnRefused(const std::string& line) override;
   void OnSessionClosed(PeerSession* session, const absl::Status& why) override;
 
@@ -146,7 +149,6 @@ class PeerNetwork : public raft::Transport,
   void LogRefusal(const std::string& line);
   void ArmTick();
   void Tick();
-  void WithdrawIfCongested();
 
   EventLoop* const loop_;
   PeerNetworkOptions options_;
@@ -167,8 +169,8 @@ class PeerNetwork : public raft::Transport,
   std::set<raft::NodeId> calls_lost_;   // likewise
   TimerId tick_timer_ = 0;
   Instant ticked_;
-  Instant next_withdrawal_;
-  Instant claims_priority_from_;
+  LinkMonitor links_;
+  LinkObserver link_observer_;
   PeerNetworkCounters counters_;
   std::set<std::string> refusals_logged_;  // not repeated until refusal_log_again_
   Instant refusal_log_again_;

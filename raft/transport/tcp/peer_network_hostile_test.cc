@@ -265,16 +265,14 @@ bool IsPinged(const ForeignEnd& end) {
   }
 }
 
-TEST_F(HostilePeerTest, WhoDialledIsPingedOnlyIfItHearsNothingElse) {
+TEST_F(HostilePeerTest, TheAcceptingSidePingsAlthoughItSendsPongs) {
   StartAlone();
   auto end = DialAs(kB, *a_, kA);
-  const Instant until = clock_.Now() + Milliseconds(200);
-  while (clock_.Now() < until) {
+  RunUntil([&] {
     end->connection->Write(FrameOf(FrameKind::kPing, "12345678"));
-    RunFor(Milliseconds(2));
-    ASSERT_FALSE(IsPinged(*end));
-  }
-  RunUntil([&] { return IsPinged(*end); });
+    return IsPinged(*end);
+  });
+  EXPECT_FALSE(end->closed);
 }
 
 // Its own pings wait behind the message, and it would take this end for dead.

@@ -31,6 +31,8 @@ class PeerSessionOwner {
   // All messages of one read, in order.
   virtual void OnMessages(PeerSession* session, std::vector<raft::Message>& messages) = 0;
   virtual void OnCall(PeerSession* session, const CallFrame& call) = 0;
+  // Reports the response to the ping that was sent at `sent`.
+  virtual void OnPong(PeerSession* session, Instant sent) = 0;
   // Refused: why not, in words. Called before OnSessionClosed.
   virtual void OnRefused(const std::string& line) = 0;
   // The last call, not made after Close. session->peer() is kNoNode if there was no handshake, or
@@ -61,9 +63,11 @@ class PeerSession : private PeerStreamOwner {
   void FinishHandshake(const Hello& hello, const Verdict& verdict);
   // Dropped if the session is closed; closes it if the peer does not read its answers.
   void SendAnswer(uint64_t call, const absl::StatusOr<std::string>& answer);
-  // A peer that dialled sends pings itself, and the pongs show it that this end is there. But its
-  // pings wait behind what it sends, which may take longer than it bears silence.
-  void Tick() { stream_.Tick(PeerStream::Pings::kIfMute); }
+  // Pings the peer. The pong waits behind the peer's messages, so it measures their delay. The ping
+  // also shows the peer that this end is alive while the peer's own pings are queued.
+  void Tick() { stream_.Tick(); }
+  // See PeerStream::in_large_frame.
+  bool in_large_frame() const { return stream_.in_large_frame(); }
   // See Connection::Poll.
   void Poll() { stream_.Poll(); }
   // Ends the connection without a call to the owner.
@@ -78,7 +82,7 @@ class PeerSession : private PeerStreamOwner {
   absl::StatusOr<size_t> OnHandshakeBytes(std::string_view input) override;
   absl::Status OnFrame(const PeerFrame& frame) override;
   void OnReadDone() override;
-  void OnRoundTrip(Duration /*elapsed*/) override {}
+  void OnPong(Instant sent) override { owner_->OnPong(this, sent); }
   void OnStreamClosed(const absl::Status& why) override;
 
   void CancelTimer();

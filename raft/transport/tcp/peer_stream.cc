@@ -66,27 +66,23 @@ std::string& PeerStream::BeginFrame(FrameKind kind) {
 void PeerStream::EndFrame() {
   server::EndFrame(0, scratch_);
   if (!closed()) connection_->WriteAndClear(scratch_);
-  sent_since_tick_ = true;
   Recycle(scratch_);
 }
 
-void PeerStream::Tick(Pings pings) {
+void PeerStream::Tick() {
   if (closed() || !framed_ || connection_->closing()) return;
   silent_ticks_ = std::exchange(heard_since_tick_, false) ? 0 : silent_ticks_ + 1;
   if (silent_ticks_ >= kSilentTicksMax) {
     Fail(absl::UnavailableError("no data received for an election timeout"));
     return;
   }
-  congested_ticks_ = unanswered_pings_ >= kSilentTicksMax ? congested_ticks_ + 1 : 0;
-  if (std::exchange(sent_since_tick_, false) && pings == Pings::kIfMute) return;
+  frame_since_tick_ = false;
   Ping();
-  sent_since_tick_ = false;
 }
 
 void PeerStream::Ping() {
-  ++unanswered_pings_;
-  last_ping_ns_ = ping_sent_ns_ = Nanoseconds(context_->loop->Now());
-  AppendPing(ping_sent_ns_, BeginFrame(FrameKind::kPing));
+  last_ping_ns_ = Nanoseconds(context_->loop->Now());
+  AppendPing(last_ping_ns_, BeginFrame(FrameKind::kPing));
   EndFrame();
 }
 
@@ -148,6 +144,7 @@ absl::StatusOr<size_t> PeerStream::ConsumeFrame(std::string_view input) {
   absl::StatusOr<std::optional<PeerFrame>> frame = ParseFrame(input, bounds_.payload_bytes_max);
   if (!frame.ok()) return frame.status();
   if (!frame->has_value()) return 0;
+  frame_since_tick_ = true;
   if (absl::Status status = HandleFrame(**frame); !status.ok()) return status;
   return (*frame)->size();
 }
@@ -179,14 +176,10 @@ void PeerStream::SendPong(std::string_view ping) {
 absl::Status PeerStream::HandlePong(std::string_view payload) {
   absl::StatusOr<uint64_t> sent_ns = DecodePing(payload);
   if (!sent_ns.ok()) return sent_ns.status();
-  --unanswered_pings_;
-  // A time that was never sent proves nothing.
-  if (*sent_ns <= last_ping_ns_) answered_ns_ = std::max(answered_ns_, *sent_ns);
-  // Only the last ping is measured: its time is known here and need not be believed.
-  if (*sent_ns != ping_sent_ns_ || ping_sent_ns_ == 0) return absl::OkStatus();
-  const uint64_t now_ns = Nanoseconds(context_->loop->Now());
-  owner_->OnRoundTrip(Duration(now_ns - ping_sent_ns_));
-  ping_sent_ns_ = 0;
+  // A time that was never sent, or was answered before, proves nothing.
+  if (*sent_ns > last_ping_ns_ || *sent_ns <= answered_ns_) return absl::OkStatus();
+  answered_ns_ = *sent_ns;
+  owner_->OnPong(answered());
   return absl::OkStatus();
 }
 

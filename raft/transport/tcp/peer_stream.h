@@ -30,7 +30,8 @@ class PeerStreamOwner {
   virtual absl::Status OnFrame(const PeerFrame& frame) = 0;
   // All whole frames of one read were given to OnFrame.
   virtual void OnReadDone() {}
-  virtual void OnRoundTrip(Duration elapsed) = 0;
+  // Reports the response to the ping that was sent at `sent`.
+  virtual void OnPong(Instant sent) = 0;
   // The last call, not made after Close: the peer or the network ended it, the input broke the
   // protocol, or silence.
   virtual void OnStreamClosed(const absl::Status& why) = 0;
@@ -66,12 +67,11 @@ class PeerStream : private ConnectionHandler {
   std::string& BeginFrame(FrameKind kind);
   void EndFrame();
 
-  enum class Pings { kAlways, kIfMute };
-  // Sends a ping (kIfMute: only if nothing was sent since the last tick) and notices silence: to be
+  // Sends a ping and notices silence: to be
   // called every tick, which is a kSilentTicksMax-th of the election timeout. Silence is counted in
   // ticks and not in time, so that a pause of this process is not taken for the peers' silence.
   // Nothing before StartFrames.
-  void Tick(Pings pings);
+  void Tick();
   // Requires !closed(), and StartFrames before.
   void Ping();
   // When the latest ping was sent that the other end has answered; the epoch if there is none.
@@ -79,8 +79,8 @@ class PeerStream : private ConnectionHandler {
   // It has been silent for longer than half of the time after which it is given up.
   bool quiet() const { return !heard_since_tick_ && silent_ticks_ > kSilentTicksMax / 2; }
 
-  // Returns true if pings have been taking over an election timeout, for one more such timeout.
-  bool congested() const { return congested_ticks_ > kSilentTicksMax; }
+  // Returns true if bytes have arrived since the last tick, but have completed no frame.
+  bool in_large_frame() const { return heard_since_tick_ && !frame_since_tick_ && !input_.empty(); }
 
   // See Connection::Poll. The owner may destroy the stream during the call.
   void Poll();
@@ -120,12 +120,9 @@ class PeerStream : private ConnectionHandler {
   std::string scratch_;  // the frame being written; kept for its capacity
   Instant last_received_;
   bool heard_since_tick_ = true;
-  bool sent_since_tick_ = false;
+  bool frame_since_tick_ = false;
   int silent_ticks_ = 0;
-  int congested_ticks_ = 0;
-  int64_t unanswered_pings_ = 0;
-  uint64_t ping_sent_ns_ = 0;  // of the last ping; 0 once it came back
-  uint64_t last_ping_ns_ = 0;  // the same, also then
+  uint64_t last_ping_ns_ = 0;
   uint64_t answered_ns_ = 0;
   uint64_t bytes_received_ = 0;
   uint64_t final_bytes_sent_ = 0;

@@ -214,6 +214,7 @@ conclavepb::MemberVitals DiagnosisService::OwnVitals() const {
   vitals.set_low_disk_space(node_->space().low());
   vitals.set_zone(node_->options().zone);
   vitals.set_disk_stalled(node_->stalled());
+  vitals.set_wal_hung_seconds(ToMilliseconds(node_->stats().wal_hung_for) / 1000);
   for (const LeaseLimit::LargeLease& lease : LeaseLimit::LargeLeases(*node_)) {
     conclavepb::MemberVitals::LargeLease& reported = *vitals.add_large_leases();
     reported.set_id(lease.id);

@@ -496,7 +496,8 @@ void MemberKeeper::LookAround() {
   look_timer_ =
       node_->lane()->RunAt(node_->lane()->Now() + kLookAroundEvery, [this] { LookAround(); });
   const bool settled = node_->leading() && node_->members().IsSettled() && !giving_vote_;
-  if (settled && !proposing_ && committed_at_last_look_ != raft::LogIndex(0)) {
+  promotion_.Observe(node_->lane()->Now(), node_->core().commit());
+  if (settled && !proposing_) {
     for (const Member& member : node_->store().Members()) {
       if (node_->store().roster().replicas.contains(member.id())) continue;
       const bool wanted = !member.islearner() || (options_.promote_learners && IsStarted(member));
@@ -505,16 +506,12 @@ void MemberKeeper::LookAround() {
       break;
     }
   }
-  committed_at_last_look_ = node_->leading() ? node_->core().commit() : raft::LogIndex(0);
 }
 
-// It holds what was committed when the last look was taken, and answers: the quorum that counts it
-// can decide at once.
 bool MemberKeeper::HasCaughtUp(const Member& member) const {
   const raft::CoreStatus status = node_->core().Status();
   return std::any_of(status.peers.begin(), status.peers.end(), [&](const raft::PeerStatus& peer) {
-    return peer.id.value() == member.id() && peer.recently_active &&
-           peer.match >= committed_at_last_look_;
+    return peer.id.value() == member.id() && promotion_.KeepsUp(peer);
   });
 }
 

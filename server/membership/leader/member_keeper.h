@@ -15,6 +15,7 @@
 #include "absl/functional/any_invocable.h"
 #include "absl/status/statusor.h"
 #include "kvstore/store.h"
+#include "raft/replica/promotion.h"
 #include "raft/transport/peer_calls.h"
 #include "server/membership/leader/reconfiguration_check.h"
 #include "server/proto/peer.pb.h"
@@ -136,7 +137,7 @@ class MemberKeeper {
   bool giving_vote_ = false;
   TimerId advance_timer_ = 0;
   TimerId look_timer_ = 0;
-  raft::LogIndex committed_at_last_look_;
+  PromotionRule promotion_{node_->options().core.election_timeout};
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
 

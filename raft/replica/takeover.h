@@ -1,0 +1,77 @@
+// Moves leadership away from a leader with lossy or narrow links, whose messages are late but
+// prevent an election. A follower starts this, because only it knows the alternative, and because
+// the leader may be unable to get a message through. Owned by Replica; main event loop.
+//
+// A follower is *watching* while its leader's pings are punctual. When they are often late, and its
+// links to a quorum of the others are not, it starts a *trial*: it sends those voters as much data
+// as the leader's link carries in half an election timeout. An import delays pings too, and would
+// do so under any leader. The trial passes only if the data arrives several times faster, and the
+// voters report that the leader is late for them too. The follower then asks for the leadership.
+// After each trial it *rests*, for twice as long as before.
+#pragma once
+
+#include <cstddef>
+#include <functional>
+#include <map>
+#include <set>
+#include <string_view>
+
+#include "base/executor.h"
+#include "raft/core/core.h"
+#include "raft/replica/peer_health.h"
+#include "raft/replica/raft_stage.h"
+#include "raft/transport/link_monitor.h"
+
+namespace conclave::server {
+
+class Takeover {
+ public:
+  struct Parts {
+    raft::NodeId member;
+    Duration election_timeout;
+    Executor* executor;
+    const raft::Core* core;
+    const raft::RoleChange* role;  // the replica's current role
+    RaftStage* raft_stage;
+    PeerHealth* health;
+    std::function<void(std::string_view line)> warn;
+  };
+
+  explicit Takeover(Parts parts) : parts_(std::move(parts)) {}
+
+  // Stores the latest report, and starts a trial if one is due.
+  void OnLinks(const LinkReport& report);
+  // Transfers the leadership of `term` to `to`, which has asked for it, unless this leader is busy.
+  // Its load then explains the late pings, and would follow the leadership.
+  void OnRequest(raft::NodeId to, raft::Term term);
+
+  // Returns true if this follower confirms that its leader's pings are late.
+  bool LeaderIsLate() const;
+  // Returns true if this member has asked `peer` for the leadership lately. A narrow link looks
+  // healthy once it is idle, so leader priority would otherwise undo the takeover.
+  bool HasReplaced(raft::NodeId peer) const;
+
+ private:
+  struct Trial {
+    raft::RoleChange role;
+    LinkQuality leader_link;
+    size_t bytes = 0;
+    Duration limit{};  // for those bytes, in addition to the fastest round trip
+  };
+
+  // Returns null if this member leads, or has no leader.
+  const LinkQuality* LeaderLink() const;
+  // Returns the voters whose links are clearly better than `leader_link`.
+  std::set<raft::NodeId> BetterConnected(const LinkQuality& leader_link) const;
+  Trial PlanTrial(const LinkQuality& leader_link) const;
+  void Rest();
+  void FinishTrial(const Trial& trial, const HealthAnswers& answers);
+
+  const Parts parts_;
+  LinkReport report_;
+  Duration rest_{};  // after the latest trial
+  Instant rest_until_;
+  std::map<raft::NodeId, Instant> replaced_until_;
+};
+
+}  // namespace conclave::server

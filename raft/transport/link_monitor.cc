@@ -1,0 +1,62 @@
+#include "raft/transport/link_monitor.h"
+
+#include <algorithm>
+
+namespace conclave::server {
+
+LinkReport LinkMonitor::Tick(Instant now, const std::map<raft::NodeId, LinkTraffic>& peers) {
+  std::erase_if(histories_, [&](const auto& entry) { return !peers.contains(entry.first); });
+  LinkReport report{.links = {}, .is_busy = NoteTick(now)};
+  for (const auto& [peer, traffic] : peers) {
+    History& history = histories_[peer];
+    report.links[peer] = QualityOf(history, now, traffic);
+    if (history.pings.size() == kLinkWindowPings) history.pings.pop_front();
+    history.pings.push_back({.sent = now, .bytes = traffic.bytes});
+  }
+  return report;
+}
+
+void LinkMonitor::OnPong(raft::NodeId peer, Instant sent, Instant now) {
+  const auto found = histories_.find(peer);
+  if (found == histories_.end()) return;
+  History& history = found->second;
+  const Duration round_trip = now - sent;
+  history.fastest = std::min(history.fastest.value_or(round_trip), round_trip);
+  // The transport sends a ping just after the tick that has noted it.
+  const auto next = std::ranges::upper_bound(history.pings, sent, {}, &Ping::sent);
+  if (next != history.pings.begin()) std::prev(next)->round_trip = round_trip;
+}
+
+bool LinkMonitor::NoteTick(Instant now) {
+  constexpr int kLateTicksMin = 4;
+  const Duration late_after =
+      election_timeout_ / kLinkTicksPerElectionTimeout + election_timeout_ / 10;
+  if (late_ticks_.size() == kLinkWindowPings) late_ticks_.pop_front();
+  late_ticks_.push_back(last_tick_.has_value() && now - *last_tick_ > late_after);
+  last_tick_ = now;
+  return std::ranges::count(late_ticks_, true) >= kLateTicksMin;
+}
+
+LinkQuality LinkMonitor::QualityOf(const History& history, Instant now,
+                                   const LinkTraffic& traffic) const {
+  LinkQuality quality{.pings = static_cast<int>(history.pings.size()),
+                      .fastest = history.fastest.value_or(Duration::zero()),
+                      .in_large_message = traffic.in_large_message};
+  if (history.pings.empty()) return quality;
+  const Duration late_after = quality.fastest * 3 / 2 + election_timeout_ / 10;
+  Duration sum{};
+  for (const Ping& ping : history.pings) {
+    const Duration took = ping.round_trip.value_or(now - ping.sent);
+    // A lost ping counts for no more than the wait after which a silent connection is closed.
+    sum += std::min(took, election_timeout_);
+    quality.current = ping.round_trip.has_value() ? took : std::max(quality.current, took);
+    if (took <= late_after) continue;
+    ++quality.late_pings;
+    quality.recently_late = now - ping.sent <= election_timeout_ + late_after;
+  }
+  quality.mean = sum / quality.pings;
+  quality.bytes = traffic.bytes - std::min(traffic.bytes, history.pings.front().bytes);
+  return quality;
+}
+
+}  // namespace conclave::server
