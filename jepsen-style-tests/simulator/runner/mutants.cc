@@ -13,6 +13,7 @@
 #include "absl/strings/numbers.h"
 #include "base/seeded_bug.h"
 #include "base/seeded_bug_table.h"
+#include "jepsen-style-tests/simulator/runner/healthy_run.h"
 #include "jepsen-style-tests/simulator/runner/jobs.h"
 #include "jepsen-style-tests/simulator/runner/result_json.h"
 
@@ -147,6 +148,18 @@ void PrintRow(const MutantSettings& settings, const SeededBugEntry& bug,
 }
 
 }  // namespace
+
+RunResult RunForActiveMutant(uint64_t seed) {
+  RunOptions options;
+#if CONCLAVE_SIMULATION
+  for (const SeededBugEntry& bug : SeededBugs()) {
+    if (IsSeeded(bug.bug) && bug.checker.starts_with("restraint: ")) {
+      options.workloads = {kHealthyWorkload};
+    }
+  }
+#endif
+  return RunSeed(seed, options);
+}
 
 std::vector<MutantOutcome> RunMutants(const MutantSettings& settings, bool json) {
   std::vector<MutantOutcome> outcomes;

@@ -19,6 +19,9 @@ namespace conclave::sim {
 // The seed that last killed each mutant.
 using KillingSeeds = std::map<SeededBug, uint64_t>;
 
+// Runs `seed` in the kind of run that can find the mutant that is switched on.
+RunResult RunForActiveMutant(uint64_t seed);
+
 struct MutantSettings {
   uint64_t first_seed = 1;
   uint64_t seeds_max = 2000;  // then it has survived
@@ -29,7 +32,7 @@ struct MutantSettings {
   // so the verdict is the same with them and without.
   KillingSeeds stored = {};
   // Runs one seed in a child process, in which the mutant is switched on.
-  std::function<RunResult(uint64_t seed)> run = [](uint64_t seed) { return RunSeed(seed, {}); };
+  std::function<RunResult(uint64_t seed)> run = RunForActiveMutant;
 };
 
 struct MutantOutcome {

@@ -394,19 +394,7 @@ void Nemesis::HangDisk() {
   world_->Note("the disk of {} hangs", world_->member(position).name());
   world_->member(position).disk().Hang();
   const Duration lasts = random_.OneIn(3) ? Between(Seconds(4), Seconds(16)) : Lasts();
-  UndoAfter(lasts, [this, position] { Unhang(position); });
-}
-
-void Nemesis::Unhang(size_t position) {
-  Member& member = world_->member(position);
-  // Pauses and want of space are excuses, and a watchdog looks only so often.
-  const Duration held_up = member.disk().WriteHeldUp();
-  const Duration endured = world_->options().member.node.log_watchdog.stall_max;
-  if (!options_.pause && !options_.disk_full && held_up > endured * 5 / 4 + Seconds(1)) {
-    world_->Report(fmt::format("disk: a hung disk endured: {} went on for {:.3g} s", member.name(),
-                               ToSeconds(held_up)));
-  }
-  member.disk().Unhang();
+  UndoAfter(lasts, [this, position] { world_->member(position).disk().Unhang(); });
 }
 
 void Nemesis::FillDisk() {
@@ -493,7 +481,7 @@ void Nemesis::HealMember(size_t position) {
   swift.slow_one_in = 0;
   member.disk().SetOptions(swift);
   if (kept_full_ != position) member.disk().SetFull(false);
-  Unhang(position);
+  world_->member(position).disk().Unhang();
   Resume(position);
   // Before its fuse blows in the middle of what must succeed.
   if (fused_.erase(position) != 0 && member.running()) {

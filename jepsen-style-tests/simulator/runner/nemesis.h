@@ -68,7 +68,6 @@ class Nemesis {
   void OnEvent(Member& member);
   void CutClients();
   void HangDisk();
-  void Unhang(size_t position);
   void FillDisk();
   void FailSync();
   void EndLater(size_t position, EndOfProcess how);

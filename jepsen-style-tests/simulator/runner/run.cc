@@ -13,6 +13,7 @@
 #include "base/probe.h"
 #include "jepsen-style-tests/simulator/runner/bit_rot.h"
 #include "jepsen-style-tests/simulator/runner/divergence.h"
+#include "jepsen-style-tests/simulator/runner/healthy_run.h"
 #include "jepsen-style-tests/simulator/runner/nemesis.h"
 #include "jepsen-style-tests/simulator/runner/replicas.h"
 #include "jepsen-style-tests/simulator/runner/space.h"
@@ -507,7 +508,8 @@ RunResult RunSeed(uint64_t seed, const RunOptions& options) {
 #if CONCLAVE_SIMULATION
   ResetProbes();
 #endif
-  RunResult result = std::make_unique<Run>(seed, options)->Execute();
+  RunResult result = AsksForHealthyRun(options) ? RunHealthyCluster(seed, options)
+                                                : std::make_unique<Run>(seed, options)->Execute();
 #if CONCLAVE_SIMULATION
   for (const ProbeCount& probe : Probes()) result.probes[std::string(probe.name)] = probe.count;
 #endif

@@ -19,6 +19,7 @@
 
 #include "base/seeded_bug_table.h"
 #include "client/ctl/help/option_help.h"
+#include "jepsen-style-tests/simulator/runner/healthy_run.h"
 #include "jepsen-style-tests/simulator/runner/mutants.h"
 #include "jepsen-style-tests/simulator/runner/result_json.h"
 #include "jepsen-style-tests/simulator/runner/run.h"
@@ -155,6 +156,10 @@ int KillMutants(const Arguments& arguments, MutantSettings settings) {
 }
 
 int Execute(const Arguments& arguments) {
+  if (arguments.workload.size() > 1 && AsksForHealthyRun({.workloads = arguments.workload})) {
+    fmt::print(stderr, "conclave-sim: --workload {}: excludes other workloads\n", kHealthyWorkload);
+    return 2;
+  }
   MutantSettings mutants{.first_seed = arguments.first_seed,
                          .seeds_max = arguments.seeds > 1 ? arguments.seeds : 2000,
                          .kills = arguments.kills,
@@ -174,7 +179,7 @@ int Execute(const Arguments& arguments) {
 }
 
 void AddOptions(CLI::App& app, Arguments& arguments) {
-  std::vector<std::string> workloads;
+  std::vector<std::string> workloads = {kHealthyWorkload};
   for (const WorkloadEntry& entry : AllWorkloads()) workloads.emplace_back(entry.name);
   CLI::Option* seed =
       app.add_option("--seed", arguments.seed, "the seed of one run, told line by line");

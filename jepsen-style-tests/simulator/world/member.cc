@@ -79,6 +79,9 @@ struct Member::Process : server::NodeObserver {
     if (member->expects_rot_) return member->world_->Note("{}: {}", member->name(), line);
     member->world_->Report(fmt::format("durability: corrupt file: {}: {}", member->name(), line));
   }
+  void OnWarning(std::string_view line) override {
+    member->world_->Note("{}: {}", member->name(), line);
+  }
   void OnSnapshotNews(std::string_view line) override {
     member->world_->Note("{}: {}", member->name(), line);
     // Whatever arrives has come as it was sent, so what is wrong with it was wrong there.

@@ -16,9 +16,50 @@ MemberLinks::MemberLinks(World* world, raft::NodeId self, MemberLane* lane)
     : LinksBase(lane, server::EtcdErrors()),
       world_(world),
       self_(self),
+      monitor_(world->options().member.node.core.election_timeout),
       alive_(std::make_shared<MemberLinks*>(this)) {}
 
 MemberLinks::~MemberLinks() { *alive_ = nullptr; }
+
+void MemberLinks::SetLinkObserver(LinkObserver observer) {
+  link_observer_ = std::move(observer);
+  if (link_observer_ && world_->options().measures_links) TickLater();
+}
+
+void MemberLinks::TickLater() {
+  const Duration election_timeout = world_->options().member.node.core.election_timeout;
+  lane_->RunAt(lane_->Now() + election_timeout / server::kLinkTicksPerElectionTimeout,
+               [this] { Tick(); });
+}
+
+void MemberLinks::Tick() {
+  TickLater();
+  Network& network = world_->network();
+  const End own = world_->member(self_).end();
+  std::map<raft::NodeId, server::LinkTraffic> traffic;
+  for (const size_t position : world_->Members()) {
+    const Member& peer = world_->member(position);
+    if (peer.id() == self_) continue;
+    traffic[peer.id()] = {
+        .bytes = network.BytesCarried(own, peer.end()) + network.BytesCarried(peer.end(), own),
+        .in_large_message = network.BytesQueued(peer.end(), own) > 0};
+  }
+  const server::LinkReport report = monitor_.Tick(lane_->Now(), traffic);
+  for (const auto& [peer, unused] : traffic) Ping(peer);
+  link_observer_(report);
+}
+
+void MemberLinks::Ping(raft::NodeId peer) {
+  const End own = world_->member(self_).end();
+  const End other = world_->member(peer).end();
+  const auto pong = [alive = std::weak_ptr(alive_), peer, sent = lane_->Now()] {
+    const auto links = alive.lock();
+    if (links != nullptr) (*links)->monitor_.OnPong(peer, sent, (*links)->lane_->Now());
+  };
+  world_->network().Send(own, other, Carriage::kOnce, [world = world_, peer, own, other, pong] {
+    if (!world->member(peer).silent()) world->network().Send(other, own, Carriage::kOnce, pong);
+  });
+}
 
 void MemberLinks::Send(std::vector<raft::Message> messages) {
   for (const raft::Message& message : messages) SendOne(message);
@@ -46,13 +87,15 @@ void MemberLinks::Carry(const raft::Message& message, End to) {
   world_->invariants().OnSent(message);
   std::string bytes;
   raft::EncodeMessage(message, bytes);
+  const size_t size = bytes.size();
   const bool once = std::holds_alternative<raft::ProposeRequest>(message.body);
-  world_->network().Send(world_->member(self_).end(), to,
-                         once ? Carriage::kOnce : Carriage::kDatagram,
-                         [world = world_, to = message.to, bytes = Bytes::Copy(bytes)] {
-                           world->trace().Mix(bytes.view());
-                           world->member(to).ReceiveFromPeer(bytes);
-                         });
+  world_->network().Send(
+      world_->member(self_).end(), to, once ? Carriage::kOnce : Carriage::kDatagram,
+      [world = world_, to = message.to, bytes = Bytes::Copy(bytes)] {
+        world->trace().Mix(bytes.view());
+        world->member(to).ReceiveFromPeer(bytes);
+      },
+      size);
 }
 
 // After the message itself. The invariants need not hear of it: it must come to nothing.
@@ -100,10 +143,12 @@ void MemberLinks::CallPeer(raft::NodeId peer, server::PeerMethod method, std::st
   const bool connected = connected_.contains(peer);
   const uint64_t id = StartCall(peer, connected, timeout, std::move(answer));
   if (!connected) return;
+  const size_t size = request.size();
   world_->network().Send(
       world_->member(self_).end(), world_->member(peer).end(), Carriage::kStream,
       [world = world_, alive = std::weak_ptr(alive_), from = self_, to = peer, id, method,
-       request = std::move(request)] { Ask(world, alive, from, to, id, method, request); });
+       request = std::move(request)] { Ask(world, alive, from, to, id, method, request); },
+      size);
 }
 
 absl::StatusOr<std::string> MemberLinks::CallPeerAndWait(raft::NodeId peer,

@@ -14,6 +14,7 @@
 #include "jepsen-style-tests/simulator/world/links_base.h"
 #include "jepsen-style-tests/simulator/world/member_lane.h"
 #include "jepsen-style-tests/simulator/world/network.h"
+#include "raft/transport/link_monitor.h"
 #include "raft/transport/peer_calls.h"
 #include "raft/transport/transport.h"
 
@@ -30,6 +31,7 @@ class MemberLinks : public LinksBase {
   // Only what comes garbled may be refused.
   void Refuse(raft::NodeId peer, std::string_view why) override;
 
+  void SetLinkObserver(LinkObserver observer) override;
   std::optional<Instant> ConnectedSince(raft::NodeId peer) const override;
   void CallPeer(raft::NodeId peer, server::PeerMethod method, std::string request, Duration timeout,
                 Answer answer) override;
@@ -44,6 +46,9 @@ class MemberLinks : public LinksBase {
   void OnUnreachable(raft::NodeId peer);
 
  private:
+  void TickLater();
+  void Tick();
+  void Ping(raft::NodeId peer);
   void SendOne(const raft::Message& message);
   void Carry(const raft::Message& message, End to);
   void CarryGarbled(const raft::Message& message, End to);
@@ -55,6 +60,8 @@ class MemberLinks : public LinksBase {
   const raft::NodeId self_;
   std::map<raft::NodeId, Instant> connected_;  // since when
   std::map<raft::NodeId, uint64_t> garbled_;   // that have come and were not refused yet
+  server::LinkMonitor monitor_;
+  LinkObserver link_observer_;
   std::shared_ptr<MemberLinks*> alive_;
 };
 

@@ -13,11 +13,18 @@ Duration Network::Delay() {
                       static_cast<uint64_t>(std::max(max, options_.delay_min).count()))));
 }
 
-void Network::Send(End from, End to, Carriage carriage, Deliver deliver) {
+void Network::Send(End from, End to, Carriage carriage, Deliver deliver, size_t bytes) {
   ++counts_.sent;
+  Link& link = links_[{from, to}];
+  link.bytes += bytes;
+  if (link.shape.bytes_per_second > 0) {
+    link.busy_until = std::max(link.busy_until, scheduler_->Now()) +
+                      Seconds(1) * static_cast<int64_t>(bytes) /
+                          static_cast<int64_t>(link.shape.bytes_per_second);
+  }
   auto shared = std::make_shared<const Deliver>(std::move(deliver));
   if (carriage == Carriage::kStream) {
-    links_[{from, to}].stream.push_back(std::move(shared));
+    link.stream.push_back(std::move(shared));
     return SendStream(from, to);
   }
   if (random_.Below(1000) < options_.loss_permille) {
@@ -31,8 +38,21 @@ void Network::Send(End from, End to, Carriage carriage, Deliver deliver) {
   }
 }
 
+uint64_t Network::BytesQueued(End from, End to) {
+  const Link& link = links_[{from, to}];
+  const Duration left = std::max(link.busy_until - scheduler_->Now(), Duration::zero());
+  return static_cast<uint64_t>(ToMilliseconds(left)) * link.shape.bytes_per_second / 1000;
+}
+
+uint64_t Network::BytesCarried(End from, End to) {
+  const uint64_t bytes = links_[{from, to}].bytes;
+  return bytes - std::min(bytes, BytesQueued(from, to));
+}
+
 Instant Network::ArrivalTime(Link& link, bool in_order) {
-  const Instant at = std::max(scheduler_->Now(), link.clogged_until) + Delay();
+  Instant at = std::max({scheduler_->Now(), link.clogged_until, link.busy_until}) + Delay();
+  const uint64_t permille = link.shape.retransmitted_permille;
+  if (permille > 0 && random_.Below(1000) < permille) at += link.shape.retransmission;
   if (at >= link.last_in_order) return link.last_in_order = at;
   if (in_order) return link.last_in_order;
   ++counts_.overtaken;

@@ -37,6 +37,13 @@ struct NetworkOptions {
   bool ordered = true;
 };
 
+// The properties of one direction of one link. The defaults add nothing to NetworkOptions.
+struct LinkShape {
+  uint64_t bytes_per_second = 0;        // 0 is unlimited
+  uint64_t retransmitted_permille = 0;  // of the messages take `retransmission` longer
+  Duration retransmission{};
+};
+
 struct NetworkCounts {
   uint64_t sent = 0, lost = 0, repeated = 0, cut = 0, overtaken = 0;
 };
@@ -48,8 +55,9 @@ class Network {
   Network(Scheduler* scheduler, const NetworkOptions& options, Random random)
       : scheduler_(scheduler), options_(options), random_(random) {}
 
-  // `deliver` runs at the receiving end: once, or as often as the carriage allows.
-  void Send(End from, End to, Carriage carriage, Deliver deliver);
+  // `deliver` runs at the receiving end: once, or as often as the carriage allows. `bytes` count
+  // against the link's bandwidth.
+  void Send(End from, End to, Carriage carriage, Deliver deliver, size_t bytes = 0);
 
   // Where messages are repeated: true for one in `times`.
   bool RepeatsOneIn(uint64_t times) {
@@ -70,6 +78,11 @@ class Network {
   // Everything sent over it until `until` arrives after that: a full queue somewhere.
   void Clog(End from, End to, Instant until) { links_[{from, to}].clogged_until = until; }
 
+  void Shape(End from, End to, const LinkShape& shape) { links_[{from, to}].shape = shape; }
+  // Returns the bytes that have left `from` for `to`, and those that still wait for bandwidth.
+  uint64_t BytesCarried(End from, End to);
+  uint64_t BytesQueued(End from, End to);
+
   // From now on; heals nothing.
   void set_options(const NetworkOptions& options) { options_ = options; }
   const NetworkCounts& counts() const { return counts_; }
@@ -79,6 +92,9 @@ class Network {
   struct Link {
     bool cut = false;
     Instant clogged_until{};
+    LinkShape shape = {};
+    uint64_t bytes = 0;       // carried or queued
+    Instant busy_until{};     // with those bytes
     Instant last_in_order{};  // when the latest ordered delivery is due
     // Of streams, in order: each arrival takes the first. So those that a cut held up stay ahead.
     std::deque<Shared> stream;

@@ -47,6 +47,8 @@ struct WorldOptions {
   Duration connection_timeout = Seconds(2);
   // and comes back so long after the link is whole.
   Duration reconnect_max = Milliseconds(500);
+  // Members ping each other and report the quality of their links, as the real transport does.
+  bool measures_links = false;
 };
 
 class World : public StoreObserver, public Site {
@@ -285,6 +287,9 @@ class World : public StoreObserver, public Site {
     std::optional<raft::WriteId> write = {};
     Instant since{};
     Instant last_event{};
+    // The end of its log once the write has stalled, and when the others had committed that.
+    std::optional<raft::LogIndex> noted = {};
+    std::optional<Instant> committed = {};
   };
   std::map<size_t, LeaderWrite> leader_writes_;
   std::optional<raft::NodeId> diverging_;
