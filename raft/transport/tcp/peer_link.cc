@@ -130,11 +130,25 @@ bool PeerLink::Admits(const raft::Message& message, size_t unsent_bytes) {
   const PeerNetworkOptions& options = *context_->options;
   if (unsent_bytes <= options.queue_bytes_max / 2) overflowing_ = false;
   const size_t limit = IsBulk(message) ? options.queue_bytes_max : QueueBytesLimit(options);
-  if (unsent_bytes < limit) return true;
+  if (unsent_bytes < limit) return !RepeatsQueuedEntries(message);
   if (!overflowing_) {
     overflowing_ = true;
     owner_->OnLinkOverflow(peer_.id);
   }
+  return false;
+}
+
+// A probing leader repeats its entries after each heartbeat response. Those overtake the queue of a
+// congested link, and the copies would fill it.
+bool PeerLink::RepeatsQueuedEntries(const raft::Message& message) {
+  const auto* append = std::get_if<raft::AppendRequest>(&message.body);
+  if (append == nullptr || append->entries.empty()) return false;
+  if (congested() && latest_entries_.has_value() && latest_entries_->term == message.term &&
+      latest_entries_->prev_index == append->prev_index &&
+      stream_->answered() <= latest_entries_->after_ping) {
+    return true;
+  }
+  latest_entries_ = SentEntries{message.term, append->prev_index, stream_->pinged()};
   return false;
 }
 
@@ -344,6 +358,7 @@ absl::StatusOr<size_t> PeerLink::OnHandshakeBytes(std::string_view input) {
   rounds_failed_ = 0;
   doublings_ = 0;
   overflowing_ = false;
+  latest_entries_.reset();
   logged_.clear();
   context_->options->log(fmt::format("connected to {}", PeerName()));
   owner_->OnLinkOpen(peer_.id);
@@ -352,6 +367,7 @@ absl::StatusOr<size_t> PeerLink::OnHandshakeBytes(std::string_view input) {
 
 absl::Status PeerLink::OnFrame(const PeerFrame& frame) {
   if (frame.kind != FrameKind::kAnswer) {
+    if (stream_->takes_urgent_frames()) return owner_->OnUrgentFrame(peer_.id, frame);
     return absl::DataLossError(
         "unexpected frame on an outgoing connection: only responses are allowed");
   }

@@ -40,6 +40,11 @@ class PeerLinkOwner {
   // The message was not handed to the connection, and never will be.
   virtual void OnNotSent(const raft::Message& /*message*/) {}
   virtual void OnAnswer(raft::NodeId peer, AnswerFrame answer) = 0;
+  // The peer has sent messages or a call on this connection, because its own is congested. An
+  // error closes the connection.
+  virtual absl::Status OnUrgentFrame(raft::NodeId /*peer*/, const PeerFrame& /*frame*/) {
+    return absl::DataLossError("unexpected frame: a joining member takes only responses");
+  }
 };
 
 struct PeerLinkCounters {
@@ -64,6 +69,8 @@ class PeerLink : private PeerStreamOwner {
   // Open, and nothing says that the other end may have given it up already: what is sent over such
   // a connection is lost without a word.
   bool sound() const { return open_ && !stream_->quiet() && stream_->answered() >= doubted_at_; }
+  // See PeerStream::congested.
+  bool congested() const { return open_ && stream_->congested(); }
   // Since when it is open. Requires open().
   Instant open_since() const { return open_since_; }
 
@@ -125,6 +132,8 @@ class PeerLink : private PeerStreamOwner {
   Duration NextPause();
 
   bool Admits(const raft::Message& message, size_t unsent_bytes);
+  // Returns true if `message` repeats the latest entries, and those may still be queued.
+  bool RepeatsQueuedEntries(const raft::Message& message);
   void DropStream();
   void CancelTimer();
   void LogOnce(const std::string& line);
@@ -155,7 +164,13 @@ class PeerLink : private PeerStreamOwner {
   bool refused_ = false;  // by a member, in this round: it will not change its mind soon
   bool stopped_ = false;
   bool overflowing_ = false;
-  std::string logged_;  // the last failure in the log, which is not repeated
+  struct SentEntries {
+    raft::Term term;
+    raft::LogIndex prev_index;
+    Instant after_ping;
+  };
+  std::optional<SentEntries> latest_entries_;  // on this connection
+  std::string logged_;                         // the last failure in the log, which is not repeated
 
   PeerLinkCounters counters_;  // without the bytes of the stream that lives
   Instant last_received_;

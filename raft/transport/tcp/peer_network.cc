@@ -101,12 +101,19 @@ void PeerNetwork::Accept(std::unique_ptr<ByteStream> socket) {
 void PeerNetwork::Send(std::vector<raft::Message> messages) {
   DoubtAfterStandstill();
   size_t addressed = 0;
-  for (auto& [id, peer] : peers_) addressed += peer.link->Send(messages);
+  for (auto& [id, peer] : peers_) {
+    addressed += peer.link->Send(messages);
+    if (BypassesLink(peer)) peer.session->SendUrgentMessages(messages);
+  }
   if (addressed == messages.size()) return;
   counters_.messages_unknown += messages.size() - addressed;
   for (const raft::Message& message : messages) {
     if (!peers_.contains(message.to)) OnNotSent(message);
   }
+}
+
+bool PeerNetwork::BypassesLink(const Peer& peer) {
+  return peer.link->congested() && peer.session != nullptr && peer.session->TakesUrgentFrames();
 }
 
 // A process that was paused finds its connections as it left them, though its peers may have ended
@@ -140,7 +147,12 @@ void PeerNetwork::CallPeer(raft::NodeId peer, PeerMethod method, std::string req
     FailSoon(std::move(answer), options_.errors.peer_unreachable);
   } else if (request.size() > options_.message_bytes_max) {
     FailSoon(std::move(answer), options_.errors.request_too_large);
-  } else if (calls_.size() >= options_.calls_pending_max || !found->second.link->HasRoom()) {
+  } else if (calls_.size() >= options_.calls_pending_max) {
+    FailSoon(std::move(answer), options_.errors.too_many_requests);
+  } else if (method == PeerMethod::kLeaseKeepAlive && BypassesLink(found->second)) {
+    const uint64_t call = calls_.Add(peer, timeout, std::move(answer));
+    found->second.session->SendUrgentCall({.call = call, .method = method, .request = request});
+  } else if (!found->second.link->HasRoom()) {
     FailSoon(std::move(answer), options_.errors.too_many_requests);
   } else {
     const uint64_t call = calls_.Add(peer, timeout, std::move(answer));
@@ -325,6 +337,13 @@ void PeerNetwork::OnAnswer(raft::NodeId peer, AnswerFrame answer) {
     });
   }
   calls_.Finish(peer, answer.call, std::move(answer.answer));
+}
+
+// Only a session has passed the checks of the peer's identity and history.
+absl::Status PeerNetwork::OnUrgentFrame(raft::NodeId id, const PeerFrame& frame) {
+  const auto peer = peers_.find(id);
+  if (peer == peers_.end() || peer->second.session == nullptr) return absl::OkStatus();
+  return peer->second.session->OnUrgentFrame(frame);
 }
 
 // ---- What the sessions tell. ----

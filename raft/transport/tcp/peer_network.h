@@ -112,6 +112,8 @@ class PeerNetwork : public raft::Transport,
   };
 
   PeerNetwork(EventLoop* loop, Executor* background, PeerNetworkOptions options);
+  // Returns true if urgent frames must use the peer's session, because its link is congested.
+  static bool BypassesLink(const Peer& peer);
   absl::Status Listen(const std::string& url);
   void Accept(std::unique_ptr<ByteStream> socket);
   Duration TickInterval() const { return options_.election_timeout / kSilentTicksMax; }
@@ -124,6 +126,7 @@ class PeerNetwork : public raft::Transport,
   void OnLinkOverflow(raft::NodeId peer) override;
   void OnNotSent(const raft::Message& message) override;
   void OnAnswer(raft::NodeId peer, AnswerFrame answer) override;
+  absl::Status OnUrgentFrame(raft::NodeId peer, const PeerFrame& frame) override;
   void OnHello(PeerSession* session, const Hello& hello) override;
   void OnSessionOpened(PeerSession* session) override;
   void OnMessages(PeerSession* session, std::vector<raft::Message>& messages) override;

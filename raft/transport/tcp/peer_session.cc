@@ -2,11 +2,23 @@
 
 #include <optional>
 #include <utility>
+#include <variant>
 
 #include "base/text.h"
 #include "fmt/format.h"
 
 namespace conclave::server {
+namespace {
+
+// Lease renewals and reads wait for these. They are small, and may be repeated and reordered.
+bool IsUrgent(const raft::MessageBody& body) {
+  return std::holds_alternative<raft::Heartbeat>(body) ||
+         std::holds_alternative<raft::HeartbeatResponse>(body) ||
+         std::holds_alternative<raft::ReadIndexRequest>(body) ||
+         std::holds_alternative<raft::ReadIndexResponse>(body);
+}
+
+}  // namespace
 
 PeerSession::PeerSession(const PeerContext* context, PeerSessionOwner* owner, uint64_t number,
                          std::unique_ptr<ByteStream> socket)
@@ -34,6 +46,33 @@ void PeerSession::SendAnswer(uint64_t call, const absl::StatusOr<std::string>& a
     AppendAnswer(call, answer, frame);
   }
   stream_.EndFrame();
+}
+
+bool PeerSession::TakesUrgentFrames() const {
+  // Both ends must have announced them with a ping.
+  return open_ && stream_.takes_urgent_frames() && stream_.pinged() != Instant() &&
+         stream_.queued_bytes() < kFrameBytesTarget;
+}
+
+void PeerSession::SendUrgentMessages(const std::vector<raft::Message>& messages) {
+  std::string* frame = nullptr;
+  for (const raft::Message& message : messages) {
+    if (message.to != peer_ || !IsUrgent(message.body)) continue;
+    if (frame == nullptr) frame = &stream_.BeginFrame(FrameKind::kMessages);
+    AppendMessage(message, *frame);
+  }
+  if (frame != nullptr) stream_.EndFrame();
+}
+
+void PeerSession::SendUrgentCall(const CallFrame& call) {
+  AppendCall(call, stream_.BeginFrame(FrameKind::kCall));
+  stream_.EndFrame();
+}
+
+absl::Status PeerSession::OnUrgentFrame(const PeerFrame& frame) {
+  absl::Status status = OnFrame(frame);
+  if (open_) OnReadDone();
+  return status;
 }
 
 void PeerSession::Close() {

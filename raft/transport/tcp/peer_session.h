@@ -63,6 +63,14 @@ class PeerSession : private PeerStreamOwner {
   void FinishHandshake(const Hello& hello, const Verdict& verdict);
   // Dropped if the session is closed; closes it if the peer does not read its answers.
   void SendAnswer(uint64_t call, const absl::StatusOr<std::string>& answer);
+  // Returns true if this connection can carry what must not wait on the congested outgoing one.
+  bool TakesUrgentFrames() const;
+  // These require TakesUrgentFrames. The first sends the messages to this peer that confirm the
+  // leader, and ignores the others.
+  void SendUrgentMessages(const std::vector<raft::Message>& messages);
+  void SendUrgentCall(const CallFrame& call);
+  // Handles a frame that the peer has sent on the other connection as if it had come on this one.
+  absl::Status OnUrgentFrame(const PeerFrame& frame);
   // Pings the peer. The pong waits behind the peer's messages, so it measures their delay. The ping
   // also shows the peer that this end is alive while the peer's own pings are queued.
   void Tick() { stream_.Tick(); }

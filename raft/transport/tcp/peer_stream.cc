@@ -16,6 +16,9 @@ constexpr size_t kBufferBytesKept = 1 << 20;
 // Time for a refusal to reach the other end.
 constexpr Duration kFlushLimit = Seconds(1);
 
+// Set in the number of each ping, which is otherwise its time. Earlier releases only echo it.
+constexpr uint64_t kTakesUrgentFrames = uint64_t{1} << 63;
+
 uint64_t Nanoseconds(Instant instant) {
   return static_cast<uint64_t>(instant.time_since_epoch().count());
 }
@@ -81,8 +84,9 @@ void PeerStream::Tick() {
 }
 
 void PeerStream::Ping() {
+  ++unanswered_pings_;
   last_ping_ns_ = Nanoseconds(context_->loop->Now());
-  AppendPing(last_ping_ns_, BeginFrame(FrameKind::kPing));
+  AppendPing(last_ping_ns_ | kTakesUrgentFrames, BeginFrame(FrameKind::kPing));
   EndFrame();
 }
 
@@ -155,9 +159,7 @@ absl::Status PeerStream::HandleFrame(const PeerFrame& frame) {
   }
   switch (frame.kind) {
     case FrameKind::kPing:
-      if (absl::Status status = DecodePing(frame.payload).status(); !status.ok()) return status;
-      SendPong(frame.payload);
-      return absl::OkStatus();
+      return HandlePing(frame.payload);
     case FrameKind::kPong:
       return HandlePong(frame.payload);
     case FrameKind::kMessages:
@@ -168,14 +170,20 @@ absl::Status PeerStream::HandleFrame(const PeerFrame& frame) {
   return owner_->OnFrame(frame);
 }
 
-void PeerStream::SendPong(std::string_view ping) {
-  BeginFrame(FrameKind::kPong).append(ping);
+absl::Status PeerStream::HandlePing(std::string_view payload) {
+  const absl::StatusOr<uint64_t> number = DecodePing(payload);
+  if (!number.ok()) return number.status();
+  takes_urgent_frames_ = (*number & kTakesUrgentFrames) != 0;
+  BeginFrame(FrameKind::kPong).append(payload);
   EndFrame();
+  return absl::OkStatus();
 }
 
 absl::Status PeerStream::HandlePong(std::string_view payload) {
   absl::StatusOr<uint64_t> sent_ns = DecodePing(payload);
   if (!sent_ns.ok()) return sent_ns.status();
+  *sent_ns &= ~kTakesUrgentFrames;
+  --unanswered_pings_;
   // A time that was never sent, or was answered before, proves nothing.
   if (*sent_ns > last_ping_ns_ || *sent_ns <= answered_ns_) return absl::OkStatus();
   answered_ns_ = *sent_ns;

@@ -76,9 +76,15 @@ class PeerStream : private ConnectionHandler {
   void Ping();
   // When the latest ping was sent that the other end has answered; the epoch if there is none.
   Instant answered() const { return Instant(Duration(static_cast<int64_t>(answered_ns_))); }
+  // When the latest ping was sent.
+  Instant pinged() const { return Instant(Duration(static_cast<int64_t>(last_ping_ns_))); }
   // It has been silent for longer than half of the time after which it is given up.
   bool quiet() const { return !heard_since_tick_ && silent_ticks_ > kSilentTicksMax / 2; }
 
+  // Returns true if a ping has been unanswered for over a tick, so that output probably queues.
+  bool congested() const { return unanswered_pings_ >= 2; }
+  // Returns true if the other end's pings show that it takes urgent frames (peer-protocol.md).
+  bool takes_urgent_frames() const { return takes_urgent_frames_; }
   // Returns true if bytes have arrived since the last tick, but have completed no frame.
   bool in_large_frame() const { return heard_since_tick_ && !frame_since_tick_ && !input_.empty(); }
 
@@ -107,7 +113,7 @@ class PeerStream : private ConnectionHandler {
   // The bytes of the frame at the front, or 0 if its end is missing.
   absl::StatusOr<size_t> ConsumeFrame(std::string_view input);
   absl::Status HandleFrame(const PeerFrame& frame);
-  void SendPong(std::string_view ping);
+  absl::Status HandlePing(std::string_view payload);
   absl::Status HandlePong(std::string_view payload);
   void Fail(const absl::Status& why);
 
@@ -122,6 +128,8 @@ class PeerStream : private ConnectionHandler {
   bool heard_since_tick_ = true;
   bool frame_since_tick_ = false;
   int silent_ticks_ = 0;
+  bool takes_urgent_frames_ = false;
+  int64_t unanswered_pings_ = 0;
   uint64_t last_ping_ns_ = 0;
   uint64_t answered_ns_ = 0;
   uint64_t bytes_received_ = 0;
