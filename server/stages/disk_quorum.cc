@@ -9,16 +9,21 @@
 #include "base/seeded_bug.h"
 #include "kvstore/errors.h"
 #include "raft/core/quorum.h"
+#include "raft/transport/network_wait.h"
 #include "server/proto/peer.pb.h"
 
 namespace conclave::server {
 namespace {
 
-// A member that has not repeated its report for this long has ample space.
-constexpr Duration kReportLifetime = Seconds(3);
 constexpr int kStallElectionTimeouts = 2;
 // A failed transfer stops all writes for one election timeout.
 constexpr int kTransferRetryElectionTimeouts = 10;
+
+// Returns the time after which a member that has not repeated its report has ample space. A member
+// sends a report only when the last one is answered, so reports are rarer on a slow network.
+Duration ReportLifetime(Duration election_timeout) {
+  return NetworkWait(Seconds(3), election_timeout);
+}
 
 std::string EncodeReport(raft::NodeId member, DiskLevel level) {
   peerpb::DiskReport report;
@@ -46,7 +51,8 @@ void DiskQuorum::Update(DiskLevel measured, Task confirmed) {
   const Instant now = parts_.executor->Now();
   const bool leading = parts_.replica->core().leading();
   const bool has_leader = parts_.role->leader != raft::kNoNode;
-  informed_at_ = leading ? std::min(informed_at_, now + kReportLifetime) : kNever;
+  informed_at_ =
+      leading ? std::min(informed_at_, now + ReportLifetime(parts_.election_timeout)) : kNever;
   if (parts_.replica->snapshot_fetcher().lacks_space()) measured = DiskLevel::kShort;
   // A stall begins only for lack of space, but it lasts until this member has caught up.
   const bool may_stall = has_leader && measured == DiskLevel::kShort;
@@ -135,8 +141,8 @@ DiskLevel DiskQuorum::LevelOf(raft::NodeId member) const {
 DiskLevel DiskQuorum::ReportedLevel(raft::NodeId member) const {
   if (member == parts_.member) return level_;
   const auto report = reports_.find(member);
-  const bool is_current =
-      report != reports_.end() && parts_.executor->Now() - report->second.at < kReportLifetime;
+  const bool is_current = report != reports_.end() && parts_.executor->Now() - report->second.at <
+                                                          ReportLifetime(parts_.election_timeout);
   return is_current ? report->second.level : DiskLevel::kAmple;
 }
 

@@ -6,6 +6,7 @@
 #include <string>
 
 #include "kvstore/errors.h"
+#include "server/stages/disk_quorum.h"
 #include "server/stages/test_cluster.h"
 
 namespace conclave::server {
@@ -103,6 +104,51 @@ TEST_F(SpaceWatchTest, UnderALeaderOfAnEarlierReleaseOneShortVoterRaisesTheAlarm
   cluster_.disk(follower_).SetFreeBytes(0);
   cluster_.Run(Seconds(2));
   EXPECT_EQ(AlarmsAt(follower_), AlarmOf(follower_));
+}
+
+TEST_F(SpaceWatchTest, AShortDistantFollowerThatKeepsUpServesItsClients) {
+  cluster_.set_latency(Milliseconds(200));
+  cluster_.disk(follower_).SetFreeBytes(0);
+  for (int i = 0; i < 100; ++i) {
+    cluster_.Put(cluster_.leader(), "key", std::to_string(i), std::make_shared<absl::Status>());
+    cluster_.Run(Milliseconds(200));
+    ASSERT_FALSE(cluster_.node(follower_).sheds_clients()) << i;
+  }
+  EXPECT_TRUE(cluster_.node(follower_).disks().IsShort());
+  EXPECT_NE(cluster_.Get(follower_, "key"), "(none)");
+}
+
+// The round trip is 3.2 s, and the operator has raised the election timeout for it.
+class DistantDisksTest : public SpaceWatchTest {
+ protected:
+  static NodeOptions Options() {
+    NodeOptions options = SpaceWatchTest::Options();
+    options.core.election_timeout = Seconds(10);
+    return options;
+  }
+
+  DistantDisksTest() : SpaceWatchTest(Options()) { cluster_.set_latency(Milliseconds(1600)); }
+
+  const size_t leader_ = cluster_.leader();
+  const size_t third_ = 3 - leader_ - follower_;
+};
+
+TEST_F(DistantDisksTest, AShortLeaderHandsOverToTheMemberWithSpace) {
+  cluster_.disk(follower_).SetFreeBytes(0);
+  cluster_.Run(Seconds(10));
+  cluster_.disk(leader_).SetFreeBytes(0);
+  cluster_.Run(Seconds(60));
+  EXPECT_EQ(cluster_.leader(), third_);
+}
+
+TEST_F(DistantDisksTest, AShortLeaderStaysIfAllMembersAreShort) {
+  cluster_.disk(follower_).SetFreeBytes(0);
+  cluster_.disk(third_).SetFreeBytes(0);
+  cluster_.Run(Seconds(10));
+  const raft::Term term = cluster_.node(leader_).core().term();
+  cluster_.disk(leader_).SetFreeBytes(0);
+  cluster_.Run(Seconds(120));
+  EXPECT_EQ(cluster_.node(leader_).core().term().value(), term.value());
 }
 
 // The third voter is down, so the majority needs the follower.

@@ -148,8 +148,12 @@ class TestCluster {
   std::vector<std::string>& ExpectRefusals() { return refusals_.emplace(); }
   // Out of a thousand messages.
   void set_loss_permille(uint64_t permille) { loss_permille_ = permille; }
+  // Adds `latency` to every message and call between members, in each direction.
+  void set_latency(Duration latency) { latency_ = latency; }
 
   void Run(Duration duration) { lane_.Advance(duration); }
+  // Lets time pass while no member runs.
+  void Pause(Duration duration) { lane_.Suspend(duration); }
   // Runs until a live member leads and every live member knows it; false after 30 s.
   bool RunUntilLeader();
   // The member that leads the newest term, among the live.
@@ -171,7 +175,7 @@ class TestCluster {
   friend class TestTransport;
   friend class TestPeers;
 
-  Duration Delay() { return std::chrono::microseconds(random_.Between(50, 2000)); }
+  Duration Delay() { return latency_ + std::chrono::microseconds(random_.Between(50, 2000)); }
   void Deliver(const raft::Message& message);
   TestMember& Create(raft::NodeId id);
   raft::Configuration BootstrapConfiguration() const;
@@ -188,6 +192,7 @@ class TestCluster {
   std::vector<std::unique_ptr<TestMember>> members_;
   std::set<std::pair<raft::NodeId, raft::NodeId>> cuts_;
   uint64_t loss_permille_ = 0;
+  Duration latency_{};
   std::optional<std::vector<std::string>> refusals_;
 };
 
