@@ -9,6 +9,7 @@
 #include "base/probe.h"
 #include "base/seeded_bug.h"
 #include "base/text.h"
+#include "raft/replica/transfer_time.h"
 
 namespace conclave::server {
 
@@ -289,7 +290,9 @@ std::string_view SnapshotSource::ReasonToEnd(const Session& session) const {
     SIM_REACHED("snapshot.source.idle");
     return "the receiver stopped requesting chunks";
   }
-  if (now - session.begun >= options_.age_max) return "the transfer exceeded its time limit";
+  if (now - session.begun >= TransferTimeMax(options_.age_max, session.total_bytes)) {
+    return "the transfer exceeded its time limit";
+  }
   return {};
 }
 

@@ -31,7 +31,7 @@ struct SnapshotSourceOptions {
   uint64_t bytes_per_second = 64 << 20;
   size_t sessions_max = 4;           // that read; one for each member, beyond it a member waits
   Duration idle_max = Seconds(60);   // since the last question, or progress after the last one
-  Duration age_max = Seconds(3600);  // an old view keeps the engine from giving back space
+  Duration age_max = Seconds(3600);  // grows with the snapshot's size (transfer_time.h)
   // Log that a session holds back, which is in memory: what was applied after the entry that its
   // member has got to. Beyond it the session is given up.
   size_t held_back_bytes_max = 512 << 20;

@@ -7,6 +7,8 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
+#include <utility>
 #include <vector>
 
 #include "base/check.h"
@@ -41,6 +43,35 @@ raft::RecoveredState ALog(const raft::Configuration& configuration) {
   }
   return log;
 }
+
+// Lets a small store pose as a large one.
+class ResizableMachine : public StoreMachine {
+ public:
+  using StoreMachine::StoreMachine;
+
+  std::unique_ptr<OutgoingSnapshot> ReadSnapshot() override {
+    return std::make_unique<Snapshot>(StoreMachine::ReadSnapshot(), extra_bytes_);
+  }
+  void set_extra_bytes(uint64_t bytes) { extra_bytes_ = bytes; }
+
+ private:
+  class Snapshot : public OutgoingSnapshot {
+   public:
+    Snapshot(std::unique_ptr<OutgoingSnapshot> real, uint64_t extra_bytes)
+        : real_(std::move(real)), extra_bytes_(extra_bytes) {}
+
+    uint64_t SizeBytes() const override { return real_->SizeBytes() + extra_bytes_; }
+    absl::StatusOr<std::string> Read(std::string_view after_key, size_t bytes_max) override {
+      return real_->Read(after_key, bytes_max);
+    }
+
+   private:
+    const std::unique_ptr<OutgoingSnapshot> real_;
+    const uint64_t extra_bytes_;
+  };
+
+  uint64_t extra_bytes_ = 0;
+};
 
 class SnapshotSourceTest : public ::testing::Test {
  protected:
@@ -125,7 +156,7 @@ class SnapshotSourceTest : public ::testing::Test {
   ManualExecutor background_;
   std::shared_ptr<kv::Engine> engine_ = std::make_shared<kv::MemoryEngine>();
   std::unique_ptr<kv::Store> store_ = *kv::Store::Open(engine_.get(), {}, {});
-  StoreMachine machine_{{.engine = &engine_, .store = store_.get()}};
+  ResizableMachine machine_{{.engine = &engine_, .store = store_.get()}};
   raft::Core core_;
   std::vector<Duration> sent_;
   std::optional<LogIndex> held_;
@@ -221,6 +252,18 @@ TEST_F(SnapshotSourceTest, GivesUpASessionThatIsTooOldHoweverMuchItIsUsed) {
   for (int i = 0; i < 119; ++i) {
     Advance(Seconds(30));
     ASSERT_TRUE(Lives(session)) << i;
+  }
+  Advance(Seconds(40));
+  EXPECT_FALSE(Lives(session));
+}
+
+// At 10 Mbit/s, 8 GiB take almost two hours.
+TEST_F(SnapshotSourceTest, ALargeSnapshotHasTimeForASlowLink) {
+  machine_.set_extra_bytes(uint64_t{8} << 30);
+  const uint64_t session = Begin();
+  for (int half_minute = 1; half_minute < 17 * 120; ++half_minute) {
+    Advance(Seconds(30));
+    ASSERT_TRUE(Lives(session)) << half_minute;
   }
   Advance(Seconds(40));
   EXPECT_FALSE(Lives(session));

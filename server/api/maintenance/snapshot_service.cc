@@ -15,6 +15,7 @@
 #include "base/probe.h"
 #include "base/seeded_bug.h"
 #include "kvstore/errors.h"
+#include "raft/replica/transfer_time.h"
 #include "server/api/common/paced_answer.h"
 #include "server/api/common/service.h"
 #include "server/api/maintenance/snapshot_stream.h"
@@ -65,11 +66,11 @@ class SnapshotReply : public PacedAnswer {
   void GoOn() override {
     if (busy_ || !call().open() || !HasRoom() || !CheckNotFenced(context(), call_ref())) return;
     if (view_ == nullptr && !Begin()) return;
-    if (context().node->lane()->Now() - begun_at_ >= snapshots().age_max) {
+    if (context().node->lane()->Now() - begun_at_ >= time_max_) {
       SIM_REACHED("api.snapshot.too_old");
       return End(absl::ResourceExhaustedError(fmt::format(
           "the client reads the snapshot too slowly: expected the transfer to finish within {} s",
-          snapshots().age_max / Seconds(1))));
+          time_max_ / Seconds(1))));
     }
     Read();
   }
@@ -83,6 +84,7 @@ class SnapshotReply : public PacedAnswer {
     }
     view_ = ViewNow();
     begun_at_ = context().node->lane()->Now();
+    time_max_ = TransferTimeMax(snapshots().age_max, context().node->store().KeptBytes());
     context().node->long_reads().WhenReplaced(alive(), [this, weak = std::weak_ptr(alive())] {
       const std::shared_ptr<bool> still = weak.lock();  // others may hold it when this has gone
       if (still == nullptr || !*still || view_ == nullptr) return;
@@ -146,6 +148,7 @@ class SnapshotReply : public PacedAnswer {
   const std::shared_ptr<SnapshotStream> stream_;
   SharedView view_;
   Instant begun_at_{};
+  Duration time_max_{};
   Instant next_at_{};
   bool busy_ = false;  // reads, or rests
 };

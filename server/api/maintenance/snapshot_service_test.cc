@@ -124,5 +124,20 @@ TEST_F(SnapshotServiceTest, AClientThatTakesForEverIsGivenUp) {
   EXPECT_FALSE(call->abandoned());
 }
 
+// 8 MiB add a 64th to the time limit.
+TEST(LargeSnapshotTest, AClientHasMoreTimeForALargerStore) {
+  ApiOptions options;
+  options.snapshots.age_max = Seconds(50);
+  TestApi api(1, options);
+  for (int i = 0; i < 8; ++i) api.Put(std::to_string(i), std::string(1 << 20, 'v'));
+  const auto call = api.Start(0, kSnapshot);
+  call->BlockOutputAfterSend(100);
+  api.Run(Milliseconds(50'200));
+  ASSERT_FALSE(call->status().has_value());
+  call->UnblockOutput();
+  api.Run(Seconds(1));
+  EXPECT_EQ(call->status(), absl::OkStatus());
+}
+
 }  // namespace
 }  // namespace conclave::server
