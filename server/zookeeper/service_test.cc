@@ -121,6 +121,16 @@ TEST_F(ZooKeeperService, LongReadWaitsForMemoryUntilAStalledReaderIsClosed) {
   EXPECT_EQ(other.Heard(), "1:0 ");
 }
 
+TEST_F(ZooKeeperService, StalledReaderStaysWhileNoOtherClientNeedsMemory) {
+  Start(1);
+  Client stalled(api(), 0);
+  stalled.call->BlockOutputAfterSend(size_t{1} << 30);
+  stalled.Send(requests::Multi({1500, requests::Read(Op::kGetData, "/")}, Op::kMultiRead));
+  api().Run(Seconds(25));
+  EXPECT_EQ(stalled.Heard(), "1:0 ");
+  EXPECT_TRUE(stalled.call->open());
+}
+
 TEST_F(ZooKeeperService, SessionsStayAliveWhileReadsWaitForMemory) {
   Start(1);
   const std::string read =
@@ -353,6 +363,45 @@ TEST_F(ZooKeeperService, MemberThatCannotRenewClosesTheConnectionWhileTheSession
   api().Run(Milliseconds(2100));
   EXPECT_FALSE(client.call->open());
   EXPECT_EQ(store().lessor().size(), 1);
+}
+
+TEST_F(ZooKeeperService, DistantMemberKeepsTheConnection) {
+  Start(3);
+  Client client(api(), api().follower(), 6000);
+  api().cluster().set_latency(Milliseconds(400));
+  for (int i = 0; i < 15; ++i) {
+    client.Send(requests::Bare(Op::kPing));
+    api().Run(Seconds(2));
+    ASSERT_EQ(client.Heard(), "-2:0 ") << i;
+  }
+  EXPECT_TRUE(client.call->open());
+}
+
+TEST_F(ZooKeeperService, ElectionClosesNoConnectionOfAFollower) {
+  Start(3);
+  const size_t leader = api().leader();
+  Client client(api(), api().follower());
+  api().Run(Seconds(10));
+  api().cluster().Isolate(leader);
+  client.Send(requests::Bare(Op::kPing));
+  api().Run(Seconds(10));
+  ASSERT_NE(api().leader(), leader);
+  EXPECT_EQ(client.Heard(), "-2:0 ");
+  EXPECT_TRUE(client.call->open());
+}
+
+TEST_F(ZooKeeperService, SessionLastsWhileEachRequestComesJustWithinItsTimeout) {
+  Start(3);
+  Client client(api(), api().follower(), 6000);
+  for (int i = 0; i < 5; ++i) {
+    client.Send(requests::Bare(Op::kPing));
+    api().Run(Milliseconds(5900));
+    ASSERT_EQ(client.Heard(), "-2:0 ") << i;
+  }
+  EXPECT_EQ(store().lessor().size(), 1);
+  api().Run(Seconds(2));
+  EXPECT_EQ(store().lessor().size(), 0);
+  EXPECT_FALSE(client.call->open());
 }
 
 TEST_F(ZooKeeperService, HistoryIsCompactedAfterItsRetention) {

@@ -104,6 +104,28 @@ TEST_F(ClusterRolloutTest, ANewLeaderCountsAnInstanceThatVanished) {
   EXPECT_THAT(Abandoned(), testing::HasSubstr("stopped reporting"));
 }
 
+TEST_F(ClusterRolloutTest, AnOutageOfAllMembersAbandonsNoRollout) {
+  HandOver(2);
+  for (size_t i = 0; i < world().size(); ++i) world().EndMember(i, EndOfProcess::kKill);
+  Run(Seconds(60));
+  for (size_t i = 0; i < world().size(); ++i) world().StartMember(i);
+  EXPECT_TRUE(RunUntil([&] { return Running(2) == 2; }, Seconds(90)));
+  EXPECT_EQ(Abandoned(), "");
+}
+
+TEST_F(ClusterRolloutTest, ASlowInstanceThatAnswersWithinTheWaitStopsNoRollout) {
+  const std::string report = "config.seen/checkout@slow/1";
+  PutByHand(report, R"({"version": 1, "state": "applied"})");
+  Publish({{kCheckout, R"({"n": 2})"}},
+          {.steps = ConfigSteps{.percent = {100}, .bake = std::chrono::seconds(1)}});
+  Resume(/*wait_ms=*/30'000);
+  Run(Seconds(28));
+  ASSERT_EQ(Await(store().Read(kCheckout))->version, 1);
+  PutByHand(report, R"({"version": 2, "state": "applied"})");
+  Run(Seconds(10));
+  EXPECT_EQ(Await(store().Read(kCheckout))->version, 2);
+}
+
 TEST_F(ClusterRolloutTest, TheLastInstanceDoesNotReplaceOneThatExited) {
   HandOver(2);
   const std::string canary = Canary() == 0 ? "lb1" : "lb2";

@@ -68,6 +68,41 @@ TEST(LeaseKeeperTest, ARenewalThroughAFollowerCounts) {
   }
 }
 
+// Returns the TTL that a renewal through `member` gets within a second, or 0.
+int64_t RenewedTtl(TestApi& api, size_t member, int64_t id) {
+  const auto renewed = KeepAlive(api, member, id);
+  api.Run(Seconds(1));
+  return renewed->has_value() && (*renewed)->ok() ? (**renewed)->ttl() : 0;
+}
+
+TEST(LeaseKeeperTest, ALeaseOutlastsAPauseOfAllMembersWithinItsTtl) {
+  for (const size_t members : {1U, 3U}) {
+    TestApi api(members);
+    api.Grant(10, 10);
+    api.Run(Seconds(3));
+    api.cluster().Pause(Seconds(6));
+    api.Run(Milliseconds(100));
+    ASSERT_TRUE(api.cluster().RunUntilLeader());
+    EXPECT_EQ(RenewedTtl(api, 0, 10), 10) << members;
+  }
+}
+
+TEST(LeaseKeeperTest, ALeaseOutlastsALossOfTheQuorumOfManyTtls) {
+  TestApi api(3);
+  api.Grant(10, 10);
+  api.Grant(11, 10);
+  api.Run(Seconds(3));
+  api.cluster().Isolate(0);
+  api.cluster().Isolate(1);
+  api.Run(Seconds(60));
+  api.cluster().Heal();
+  ASSERT_TRUE(api.cluster().RunUntilLeader());
+  api.Run(Seconds(8));
+  EXPECT_EQ(RenewedTtl(api, 0, 10), 10);
+  api.Run(Seconds(3));
+  EXPECT_EQ(RenewedTtl(api, 0, 11), 0) << "a lease without renewals still expires";
+}
+
 TEST(LeaseKeeperTest, AnExtensionNeitherShortensALeaseNorExceedsItsTtl) {
   TestApi api(3);
   api.Grant(10, 60);

@@ -262,6 +262,11 @@ class Commands(ReaderTest):
         wait_unlocked(lock)
         self.assertFalse(self.out.exists())
 
+    def test_a_slow_check_passes_within_the_time_limit(self):
+        self.publish("1")
+        self.once("--exec-timeout", "1m", "--check", 'sleep 1; : "$1"')
+        self.assertTrue(self.out.exists())
+
     def test_leaves_a_daemon_of_the_reload_running(self):
         self.publish("1")
         os.mkfifo("go")

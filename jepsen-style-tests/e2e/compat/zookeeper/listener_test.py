@@ -230,6 +230,22 @@ class BadClientsTest(ListenerTest):
                 connection.sendall(first)
                 self.assertEqual(read_to_end(connection), b"")
 
+    def test_only_a_connection_without_a_handshake_times_out(self) -> None:
+        whole = handshake()
+        with connect(self.address) as slow, connect(self.address) as silent:
+            for connection in (slow, silent):
+                connection.sendall(whole[:10])
+            silent.settimeout(3)
+            self.assertRaises(TimeoutError, silent.recv, 1)
+            slow.sendall(whole[10:])
+            silent.settimeout(HANG_LIMIT_S)
+            self.assertEqual(read_to_end(silent), b"")
+            # The other connection is older, so its time for a handshake is over too.
+            slow.sendall(buf(i32(PING_XID) + i32(Op.PING)))
+            with slow.makefile("rb") as stream:
+                frames = [stream.read(int.from_bytes(stream.read(4))) for _ in range(2)]
+            self.assertEqual(frames[1][:4], i32(PING_XID))
+
     def test_malformed_frames_close_the_connection_and_keep_the_session(self) -> None:
         wire = self.session()
         for frame in (i32(-1), i32(-INT_MAX - 1), i32(INT_MAX), b"ruok", *(buf(bytes(size)) for size in range(8))):
