@@ -342,6 +342,20 @@ class Averages(unittest.TestCase):
             with self.subTest(quote=quote):
                 self.assertEqual(int(stale), len(self.found("error-texts", {**sources, tidy.ERRORS_PAGE: page})))
 
+    def test_the_table_of_automatic_actions_names_tests_that_exist(self):
+        sources = {
+            "server/a_test.cc": "TEST_F(Suite,\n       Acts) {}\n// TEST(Suite, Removed) {}\n",
+            "server/b_test.py": "class B:\n    def test_stays(self):\n        pass\n",
+            "server/CMakeLists.txt": "conclave_add_test(sim_all LABELS sim)\n",
+            "jepsen-style-tests/e2e/catalogue.py": 'add("tls", "e2e")\n',
+        }
+        existing = ("Suite.Acts", "b_test.test_stays", "sim_all", "tls")
+        for name in (*existing, "Suite.Act", "Other.Acts", "Suite.Removed", "a_test.test_stays", "sim"):
+            for cells in (f"`{name}` | `tls`", f"`tls` | `tls`, `{name}`"):
+                page = f"`--flag`\n\n| Exit | `--flag` | `doctor` | {cells} |\n"
+                with self.subTest(cells=cells):
+                    self.assertEqual(int(name not in existing), len(self.found("named-tests", {**sources, tidy.ACTIONS_PAGE: page})))
+
     def test_citations_that_can_be_opened(self):
         for path, text in (
             ("kvstore/a.cc", "// See a.md sections 1, 1.2 and 1.2.3; docs/b.md, kvstore/a.cc.\n"),
@@ -385,7 +399,7 @@ class Program(TidyTest):
             self.assertEqual(1, code)
             self.assertRegex(output, r"^kvstore/a\.cc:1: format: .*\n$")
             code, output = self.run_tidy("--fix")
-            self.assertEqual((0, "tidy: 2 files keep 16 rules\n"), (code, output))
+            self.assertEqual((0, "tidy: 2 files keep 17 rules\n"), (code, output))
             self.assertEqual("int a;\n", pathlib.Path("kvstore/a.cc").read_text())
 
     def test_a_missing_clang_format_is_said(self):
