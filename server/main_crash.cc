@@ -22,6 +22,11 @@ namespace {
 // Lets addr2line decode a trace without names, as after the program's file was replaced.
 const void* load_address = nullptr;
 
+// The signals that Abseil reports, and its handler for all of them.
+constexpr std::array kFailureSignals = {SIGSEGV, SIGILL, SIGFPE, SIGABRT, SIGBUS, SIGTRAP};
+void (*report_failure)(int, siginfo_t*, void*) = nullptr;
+constexpr int kReportSecondsMax = 3;
+
 // Abseil's own unwinder needs frame pointers, which libc and LevelDB do not have.
 int Unwind(void** frames, int* sizes, int depth_max, int skip, const void*, int* dropped) {
   std::array<void*, 64> all{};
@@ -34,8 +39,8 @@ int Unwind(void** frames, int* sizes, int depth_max, int skip, const void*, int*
 }
 
 // Collects the lines of the report, and logs them as one record when `line` is null. Logging can
-// deadlock in a signal handler. But standard error has the report by then, and Abseil's alarm
-// aborts the process after three seconds.
+// deadlock in a signal handler. But standard error has the report by then, and an alarm ends the
+// process after kReportSecondsMax.
 void LogReport(const char* line) {
   static std::array<char, 16384> report;
   static size_t size = 0;
@@ -48,9 +53,22 @@ void LogReport(const char* line) {
   LogCrash(std::string_view(report.data(), written.out));
   // The kernel discards the signal that Abseil raises next, if this is the first process of a
   // container. The delay lets a real fault repeat, which still gives a core dump.
-  if (getpid() == 1) {
-    std::signal(SIGALRM, [](int) { std::_Exit(128 + SIGABRT); });
-    ualarm(10'000, 0);
+  if (getpid() == 1) ualarm(10'000, 0);
+}
+
+// Replaces Abseil's alarm in the first process of a container, where its SIGABRT has no effect. The
+// alarm must precede the report, because a write to standard error can block for ever.
+void ExitAfterReport() {
+  for (const int signal : kFailureSignals) {
+    struct sigaction action = {};
+    sigaction(signal, nullptr, &action);
+    report_failure = action.sa_sigaction;
+    action.sa_sigaction = [](int number, siginfo_t* info, void* context) {
+      std::signal(SIGALRM, [](int) { std::_Exit(128 + SIGABRT); });
+      alarm(kReportSecondsMax);
+      report_failure(number, info, context);
+    };
+    sigaction(signal, &action, nullptr);
   }
 }
 
@@ -65,7 +83,10 @@ void ReportCrashes(const char* program) {
   absl::FailureSignalHandlerOptions options;
   options.call_previous_handler = true;  // that of a sanitizer
   options.writerfn = LogReport;
+  const bool is_first_process = getpid() == 1;
+  options.alarm_on_failure_secs = is_first_process ? 0 : kReportSecondsMax;
   absl::InstallFailureSignalHandler(options);
+  if (is_first_process) ExitAfterReport();
   std::signal(SIGTERM, SIG_DFL);  // Abseil counts it as a failure
 }
 

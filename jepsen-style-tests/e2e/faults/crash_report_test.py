@@ -1,5 +1,6 @@
 """A member that crashes reports the signal and a stack trace, and still dies of that signal."""
 
+import contextlib
 import json
 import os
 import pathlib
@@ -43,3 +44,19 @@ class ContainerTest(unittest.TestCase):
             os.kill(int(subprocess.check_output(["pgrep", "-P", str(member.pid)])), signal.SIGSEGV)
             self.assertEqual(member.wait_exited(), 128 + signal.SIGABRT)
             self.assertIn("SIGSEGV received", member.log())
+
+    def test_it_exits_while_its_standard_error_is_blocked(self):
+        folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        os.mkfifo(folder / "stderr")
+        pipe = os.open(folder / "stderr", os.O_RDWR | os.O_NONBLOCK)
+        self.addCleanup(os.close, pipe)
+        wrapper = folder / "conclave"
+        wrapper.write_text(f'#!/bin/sh\nexec unshare --map-root-user --pid --kill-child "{SERVER}" "$@" 2>"{folder}/stderr"\n')
+        wrapper.chmod(0o755)
+        with Cluster(Binary.of(str(wrapper)), 1, False, ("--log-outputs=stdout",)) as cluster:
+            (member,) = cluster.members
+            with contextlib.suppress(BlockingIOError):
+                while True:
+                    os.write(pipe, b"x")
+            os.kill(int(subprocess.check_output(["pgrep", "-P", str(member.pid)])), signal.SIGSEGV)
+            self.assertEqual(member.wait_exited(), 128 + signal.SIGABRT)
