@@ -111,7 +111,7 @@ ColdRead MvccStore::StartLarge() const {
       view = engine->NewView();
     }
     ReadOnlyEngine frozen(view.get());
-    WriteBatch batch = MvccStore(&frozen, options).RunLarge(*large);
+    WriteBatch batch = MvccStore(&frozen, options, Lessor::Loading::kOnDemand).RunLarge(*large);
     large->write = engine->PrepareWrite(std::move(batch));
     large->finished = true;
   };
@@ -127,8 +127,7 @@ WriteBatch MvccStore::RunLarge(LargeCommand& large) {
   large.kept_bytes = keys_->kept_bytes;
   large.totals = std::move(keys_->totals);
   large.counts = keys_->counts;
-  large.lease_changes =
-      lessor_.SizesIf([](const LeaseSize& size) { return size.keys != 0 || size.key_bytes != 0; });
+  large.lease_changes = lessor_.SizeChanges();
   large.changed = ChangedKeys(keys_->drain.batch());
   large.events = keys_->drain.TakeEvents();
   return std::move(keys_->drain.batch());

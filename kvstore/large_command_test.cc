@@ -148,6 +148,9 @@ TEST(LargeCommand, GivesTheResultsAndHashesOfAnOrdinaryCommand) {
     }
     ASSERT_EQ(TextOf(*result), TextOf(Finish(ordinary, command))) << i;
     ASSERT_EQ(deferring->chain(), ordinary->chain()) << i;
+    for (const int64_t lease : {1, 2}) {
+      ASSERT_EQ(deferring->lessor().SizeOf(lease).keys, ordinary->lessor().SizeOf(lease).keys) << i;
+    }
     if (i % 20 != 0) continue;
     for (TestStore* store : {&ordinary, &deferring}) {
       (*store)->Commit();
@@ -184,6 +187,29 @@ TEST(LargeCommand, EngineStepsOfTheCallingThreadDoNotGrowWithTheKeys) {
       return engine_steps - before;
     };
     EXPECT_LT(steps_for(10'000), 2 * steps_for(1000));
+  }
+}
+
+TEST(LargeCommand, EngineStepsDoNotGrowWithUnrelatedLeases) {
+  for (const Bytes& command : {DeleteOf("a"), RevokeOf(kLease)}) {
+    const auto steps_beside = [&command](int64_t leases) {
+      LevelDbOptions engine = StoreEngineOptions();
+      engine.drained = true;  // for reproducible steps
+      TestStore store(EngineKind::kLevelDb, WithLimit(kLimit), engine);
+      for (int64_t id = kLease; id <= kLease + leases; ++id) EXPECT_TRUE(store.Grant(id).ok());
+      Fill(store, "a", 2 * kLimit, kLease);
+      store.Restart();
+      EXPECT_FALSE(Try(store, command).has_value());
+      store->Commit();
+      const uint64_t before = engine_steps;
+      for (ColdRead& read : store->ColdReads(command.view())) read();
+      const uint64_t steps = engine_steps - before;
+      EXPECT_TRUE(Finish(store, command).status.ok());
+      store->Commit();
+      EXPECT_EQ(store->Stats().keys, 0);
+      return steps;
+    };
+    EXPECT_LT(steps_beside(50'000), 2 * steps_beside(1000));
   }
 }
 

@@ -103,11 +103,11 @@ absl::StatusOr<std::unique_ptr<Store>> Store::Open(
   return store;
 }
 
-MvccStore::MvccStore(Engine* engine, const StoreOptions& options)
+MvccStore::MvccStore(Engine* engine, const StoreOptions& options, Lessor::Loading leases)
     : options_(options),
       engine_(engine),
       keys_(std::make_unique<KeySpace>(engine, options.record_cache_bytes)),
-      lessor_(engine),
+      lessor_(engine, leases),
       tree_(keys_.get(), &lessor_, {options.long_txn_keys, options.long_txn_bytes},
             options.session_end_nodes_max),
       results_(options.results),

@@ -31,7 +31,8 @@ struct CountsBehind {
 
 class MvccStore final : public Store {
  public:
-  MvccStore(Engine* engine, const StoreOptions& options);
+  MvccStore(Engine* engine, const StoreOptions& options,
+            Lessor::Loading leases = Lessor::Loading::kAll);
 
   // Reads everything back from the engine, or sets up an empty one. DataLoss if the content is not
   // a store's.

@@ -99,7 +99,9 @@ int64_t MinLeaseTtlSeconds(Duration election_timeout, Duration heartbeat_interva
   return std::chrono::ceil<std::chrono::seconds>(ttl_min).count();
 }
 
-Lessor::Lessor(const Engine* engine) { Reload(engine); }
+Lessor::Lessor(const Engine* engine, Loading loading) : engine_(engine), loading_(loading) {
+  if (loading == Loading::kAll) Reload(engine);
+}
 
 void Lessor::Reload(const Engine* engine) {
   engine_ = engine;
@@ -112,17 +114,27 @@ void Lessor::Reload(const Engine* engine) {
   const std::unique_ptr<Iterator> it = engine_->NewIterator();
   const std::string_view prefix(&kLeasePrefix, 1);
   for (it->Seek(prefix); it->Valid() && it->key().starts_with(prefix); it->Next()) {
-    Load(it->key(), it->value());
+    const StoredLease stored = ReadLease(it->key(), it->value());
+    leases_[stored.id] = LeaseOf(stored);
+    newest_grant_ = std::max(newest_grant_, stored.granted_at);
   }
 }
 
-void Lessor::Load(std::string_view key, std::string_view value) {
-  const StoredLease stored = ReadLease(key, value);
-  Lease& lease = leases_[stored.id];
+Lessor::Lease Lessor::LeaseOf(const StoredLease& stored) {
+  Lease lease;
   lease.ttl_seconds = stored.ttl_seconds;
   lease.granted_at = stored.granted_at;
   lease.checkpoint_seconds = stored.checkpoint_seconds;
-  newest_grant_ = std::max(newest_grant_, lease.granted_at);
+  return lease;
+}
+
+void Lessor::LoadOnDemand(int64_t id) const {
+  // A revoked lease is still in the engine, so each is read only once.
+  if (!looked_up_.insert(id).second) return;
+  const std::string key = LeaseKey(id);
+  if (const std::optional<std::string> value = engine_->Get(key)) {
+    leases_[id] = LeaseOf(ReadLease(key, *value));
+  }
 }
 
 void Lessor::Write(int64_t id, const Lease& lease, WriteBatch& batch) {
@@ -143,7 +155,7 @@ absl::Status Lessor::Grant(int64_t id, int64_t ttl_seconds, uint64_t index, Writ
   Lease& lease = leases_[id];
   lease.ttl_seconds = ttl_seconds;
   lease.granted_at = index;
-  lease.keys_known = true;
+  lease.keys_known_in = keys_generation_;
   lease.keys_changed_in = batch_number_;  // the batch may detach those of an earlier lease
   newest_grant_ = index;
   if (promoted_) not_started_.push_back(id);
@@ -183,22 +195,27 @@ void Lessor::Attach(int64_t id, std::string_view key, WriteBatch& batch) {
   Lease& lease = leases_.at(id);
   lease.keys_changed_in = batch_number_;
   lease.size += LeaseSize::Of(key);
-  lease.keys_known &= lease.only_key.empty() && !key.empty() && key.size() <= kKnownKeyBytesMax;
-  lease.only_key = lease.keys_known ? key : "";
+  if (!lease.only_key.empty() || key.empty() || key.size() > kKnownKeyBytesMax) {
+    lease.keys_known_in = 0;
+  }
+  lease.only_key = lease.keys_known_in == keys_generation_ ? key : "";
   batch.Put(AttachmentKey(id, key), {});
 }
 
 void Lessor::Detach(int64_t id, std::string_view key, WriteBatch& batch) {
   batch.Delete(AttachmentKey(id, key));
   const auto found = leases_.find(id);
-  if (found == leases_.end()) return;
+  if (found == leases_.end()) {
+    if (loading_ == Loading::kAll) return;
+    if (unloaded_changes_.empty() || unloaded_changes_.back().first != id) {
+      unloaded_changes_.emplace_back(id, LeaseSize());
+    }
+    unloaded_changes_.back().second += LeaseSize::Of(key, -1);
+    return;
+  }
   found->second.keys_changed_in = batch_number_;
   found->second.size += LeaseSize::Of(key, -1);
   if (found->second.only_key == key) found->second.only_key.clear();
-}
-
-void Lessor::ForgetKnownKeys() {
-  for (auto& [id, lease] : leases_) lease.keys_known = false;
 }
 
 void Lessor::Checkpoint(const LeaseCheckpoints& checkpoints, WriteBatch& batch) {
@@ -226,7 +243,11 @@ void Lessor::Checkpoint(const LeaseCheckpoints& checkpoints, WriteBatch& batch) 
 // ---- Sizes. ----
 
 LeaseSize LeaseSize::Of(std::string_view key, int64_t sign) {
-  return {sign, sign * (std::ssize(key) + std::ranges::count(key, '\0'))};
+  // The history's rows escape a zero byte. A long key fills a block of its own in LevelDB, whose
+  // index then repeats the key.
+  constexpr int64_t kShortKeyBytes = 1024;
+  const int64_t bytes = std::ssize(key) + std::ranges::count(key, '\0');
+  return {sign, sign * (bytes + std::max<int64_t>(bytes - kShortKeyBytes, 0))};
 }
 
 void Lessor::CountKeys() {
@@ -244,8 +265,17 @@ void Lessor::CountKeys() {
   }
 }
 
+LeaseSizes Lessor::SizeChanges() const {
+  LeaseSizes changes =
+      SizesIf([](const LeaseSize& size) { return size.keys != 0 || size.key_bytes != 0; });
+  changes.insert(changes.end(), unloaded_changes_.begin(), unloaded_changes_.end());
+  return changes;
+}
+
 void Lessor::AddSizes(const LeaseSizes& changes) {
-  for (const auto& [id, change] : changes) leases_.at(id).size += change;
+  for (const auto& [id, change] : changes) {
+    if (const auto found = leases_.find(id); found != leases_.end()) found->second.size += change;
+  }
 }
 
 LeaseSize Lessor::SizeOf(int64_t id) const {
@@ -265,6 +295,7 @@ LeaseSizes Lessor::SizesIf(absl::FunctionRef<bool(const LeaseSize&)> wanted) con
 // ---- Reads. ----
 
 bool Lessor::Exists(int64_t id) const {
+  if (loading_ == Loading::kOnDemand) LoadOnDemand(id);
   const auto found = leases_.find(id);
   if (found == leases_.end()) return false;
   // A lease that this member's clock has ended is due again only later.
@@ -273,7 +304,7 @@ bool Lessor::Exists(int64_t id) const {
 
 std::optional<std::vector<std::string>> Lessor::KnownKeys(int64_t id) const {
   const Lease& lease = leases_.at(id);
-  if (!lease.keys_known) return std::nullopt;
+  if (lease.keys_known_in != keys_generation_) return std::nullopt;
   return std::vector<std::string>(lease.only_key.empty() ? 0 : 1, lease.only_key);
 }
 

@@ -79,7 +79,7 @@ struct CheckpointPace {
 // The keys that are attached to a lease.
 struct LeaseSize {
   int64_t keys = 0;
-  int64_t key_bytes = 0;  // a zero byte counts twice, because the history's rows escape it
+  int64_t key_bytes = 0;  // weighted by their cost in memory: see Of
 
   // Returns the change from attaching `key`, or with a `sign` of -1 from detaching it.
   static LeaseSize Of(std::string_view key, int64_t sign = 1);
@@ -93,8 +93,15 @@ using LeaseSizes = std::vector<std::pair<int64_t, LeaseSize>>;
 
 class Lessor {
  public:
+  enum class Loading : uint8_t {
+    kAll,
+    // For a store that applies one delete or revoke (large_command.h). Exists loads a lease, and
+    // must precede any other use of it but Detach. Functions about all leases see only those.
+    kOnDemand,
+  };
+
   // Loads the leases that the engine holds.
-  explicit Lessor(const Engine* engine);
+  explicit Lessor(const Engine* engine, Loading loading = Loading::kAll);
   // Starts anew with those that another engine holds, as the constructor does: not promoted.
   void Reload(const Engine* engine);
 
@@ -121,13 +128,15 @@ class Lessor {
   // Notes that the engine holds all batches so far.
   void OnWritten() { ++batch_number_; }
   // Notes that keys may have been attached or detached without this object.
-  void ForgetKnownKeys();
+  void ForgetKnownKeys() { ++keys_generation_; }
 
   // ---- Sizes. They are not replicated, and must not affect Apply. ----
 
   // Reads the sizes from the engine, once after loading. Without it they count only the changes.
   void CountKeys();
-  // Adds the changes that another lessor has counted.
+  // Returns how the sizes have changed in a lessor that loads on demand. An ID may repeat.
+  LeaseSizes SizeChanges() const;
+  // Adds the changes that another lessor has counted. Skips leases that do not exist.
   void AddSizes(const LeaseSizes& changes);
   // Returns an empty size if there is no such lease.
   LeaseSize SizeOf(int64_t id) const;
@@ -214,9 +223,9 @@ class Lessor {
     // Its expiry without what this Promote has added, which the next one adds again: else a lease
     // would gain with every change of leaders. Checkpoints tell how long it is until then.
     Instant end = kNever;
-    bool taken_over = false;  // from the last leader, and nobody has renewed it since
-    bool keys_known = false;  // `only_key` is all that is attached
-    std::string only_key;     // empty if there is none
+    bool taken_over = false;     // from the last leader, and nobody has renewed it since
+    uint64_t keys_known_in = 0;  // `only_key` is all that is attached, if this is keys_generation_
+    std::string only_key;        // empty if there is none
     // When TakeExpired has to look at it next, its place in by_due_: the expiry; once handed out
     // kNever, or the time to do it again.
     Instant due = kNever;
@@ -224,7 +233,8 @@ class Lessor {
     // does not move it.
     Instant look = kNever;
   };
-  void Load(std::string_view key, std::string_view value);
+  static Lease LeaseOf(const StoredLease& stored);
+  void LoadOnDemand(int64_t id) const;
   static void Write(int64_t id, const Lease& lease, WriteBatch& batch);
   // The lease ends then unless it is renewed. kNever stops its clock.
   void SetEnd(int64_t id, Lease& lease, Instant end);
@@ -238,7 +248,11 @@ class Lessor {
   void StopClocks();
 
   const Engine* engine_ = nullptr;
-  absl::flat_hash_map<int64_t, Lease> leases_;
+  const Loading loading_;
+  mutable absl::flat_hash_map<int64_t, Lease> leases_;  // mutable for LoadOnDemand
+  // With Loading::kOnDemand.
+  mutable absl::flat_hash_set<int64_t> looked_up_;
+  LeaseSizes unloaded_changes_;
   std::set<std::pair<Instant, int64_t>> by_due_;  // those that are due some time
   std::set<std::pair<Instant, int64_t>> by_checkpoint_;
   std::vector<int64_t> not_started_;        // granted since the last StartClocks
@@ -248,6 +262,7 @@ class Lessor {
   Instant late_since_;
   size_t late_renewals_ = 0;  // since then
   uint64_t newest_grant_ = 0;
+  uint64_t keys_generation_ = 1;
   uint64_t batch_number_ = 1;  // of the pending batch
   bool promoted_ = false;
 };

@@ -85,5 +85,12 @@ TEST_F(LeaseLimitTest, ConcurrentPutsPassTheLimitByAtMostOneRequestOfEachMember)
   EXPECT_NEAR(KeysAt(0), kKeysMax, 300);
 }
 
+TEST(RevokeMemoryTest, TheBytesOfALongKeyCountTwice) {
+  const auto memory = [](size_t bytes) {
+    return RevokeMemory(kv::LeaseSize::Of(std::string(bytes, 'k')));
+  };
+  EXPECT_EQ(memory(60'100) - memory(60'000), 2 * (memory(200) - memory(100)));
+}
+
 }  // namespace
 }  // namespace conclave::server
