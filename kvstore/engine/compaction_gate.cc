@@ -5,6 +5,7 @@
 #include "absl/strings/numbers.h"
 #include "base/check.h"
 #include "kvstore/engine/leveldb_compaction.h"
+#include "leveldb/write_batch.h"
 
 namespace conclave::kv {
 
@@ -46,6 +47,13 @@ void CompactionGate::WriteMemtable() {
   ++awaited_;
   Force("", "");
   --awaited_;
+}
+
+void CompactionGate::FillMemtable(std::string_view unused_key, size_t bytes) {
+  leveldb::WriteBatch padding;
+  padding.Put(ToSlice(unused_key), std::string(bytes, '\0'));
+  padding.Delete(ToSlice(unused_key));
+  db_->Write(leveldb::WriteOptions(), &padding);
 }
 
 void CompactionGate::Force(std::string_view first, std::string_view last) {

@@ -37,6 +37,9 @@ class CompactionGate {
   // Writes the memtable to a table, and removes unused tables. Blocks, also for a running
   // compaction, which is no longer throttled.
   void WriteMemtable();
+  // Puts and deletes a row of `bytes`, so that the next write starts a new memtable. Unlike
+  // WriteMemtable, it waits for no compaction. The next write reports any error.
+  void FillMemtable(std::string_view unused_key, size_t bytes);
 
  private:
   void Force(std::string_view first, std::string_view last);

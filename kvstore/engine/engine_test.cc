@@ -142,6 +142,30 @@ TYPED_TEST(EngineTest, ViewsAndIteratorsAreFrozen) {
   EXPECT_EQ(ContentOf(this->engine()), (Content{{"a", "2"}, {"c", "2"}}));
 }
 
+// Such a flush starts a new memtable with a padding row, which no reader may see.
+TEST(LevelDbViewTest, ViewsStayFrozenAcrossLargeFlushes) {
+  for (const bool drained : {false, true}) {
+    MemoryFileSystem disk;
+    LockedFileSystem fs(&disk);
+    LevelDbOptions options;
+    options.drained = drained;
+    std::unique_ptr<Engine> engine = *OpenLevelDbEngine(&fs, "db", options);
+    std::vector<std::pair<std::unique_ptr<EngineView>, Content>> views;
+    Content content;
+    for (char round = 'a'; round < 'p'; ++round) {
+      views.emplace_back(engine->NewView(), content);
+      content["large"] = std::string(1'100'000, round);
+      Put(*engine, "large", content["large"]);
+      engine->Flush();
+    }
+    for (const auto& [view, expected] : views) EXPECT_TRUE(ContentOf(*view) == expected);
+    views.clear();
+    engine.reset();
+    engine = *OpenLevelDbEngine(&fs, "db", options);
+    EXPECT_TRUE(ContentOf(*engine) == content);
+  }
+}
+
 TYPED_TEST(EngineTest, SizeFollowsTheContent) {
   const uint64_t before = this->engine().SizeBytes();
   Random random(1);

@@ -38,6 +38,7 @@ constexpr int kBloomBitsPerKey = 10;
 // The least that LevelDB takes. A memtable that has more is written out before the next write: one
 // table for each part of a flush, for a write is never parted.
 constexpr size_t kMemtableBytes = 64 << 10;
+constexpr size_t kPinnedBytesMax = 1 << 20;  // a smaller flush is not worth a memtable of its own
 
 // A value file gets about this many times the write buffer's size, because a large value counts
 // only with this share of its bytes. Fewer, larger flushes keep the merging of pointers cheap.
@@ -434,7 +435,10 @@ void LevelDbEngine::FlushSealed() {
 
 bool LevelDbEngine::WriteTables(const SortedRun& sealed, bool urgent) {
   const std::lock_guard lock(table_writes_);
-  readers_.BeforeFlush();
+  // The pinned iterators keep the current memtable for as long as their views are open.
+  if (readers_.BeforeFlush() && buffer_.size_bytes() > kPinnedBytesMax) {
+    gate_.FillMemtable(kPaddingKey, 2 * kMemtableBytes);
+  }
   const bool history_first = !SEEDED_BUG(kHistoryFlushedLast);
   return WriteTable(sealed, history_first, urgent) && WriteTable(sealed, !history_first, urgent);
 }

@@ -17,14 +17,15 @@ std::shared_ptr<TableState> TableReaders::Current(leveldb::DB* db) {
   return state;
 }
 
-void TableReaders::BeforeFlush() {
+bool TableReaders::BeforeFlush() {
   std::unique_lock lock(mutex_);
   const std::shared_ptr<TableState> state = std::exchange(current_, {}).lock();
-  if (state == nullptr) return;
+  if (state == nullptr) return false;
   std::erase_if(pinned_, [](const auto& pinned) { return pinned.expired(); });
   pinned_.push_back(state);
   lock.unlock();  // opening an iterator may read the disk
   state->Pin();
+  return true;
 }
 
 TableReaders::States TableReaders::Pinned() const {

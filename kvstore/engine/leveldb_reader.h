@@ -30,8 +30,9 @@ class TableReaders {
   // Returns the state for a new view.
   std::shared_ptr<TableState> Current(leveldb::DB* db);
   // Pins the state of the open views. Must precede each flush. A view that is opened during the
-  // flush needs no pin yet, because it has the flushed rows in its runs.
-  void BeforeFlush();
+  // flush needs no pin yet, because it has the flushed rows in its runs. Returns true if
+  // there were such views.
+  bool BeforeFlush();
   // Returns the states that keep tables on the disk. Each expires with its last view.
   States Pinned() const;
 

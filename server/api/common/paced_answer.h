@@ -53,6 +53,7 @@ class PacedAnswer : public StreamHandler {
   void ReserveAnew(uint64_t bytes, absl::AnyInvocable<void()> done);
   // Whether the client has room for more; if not, GoOn comes.
   bool HasRoom();
+  bool waits_for_room() const { return waits_for_room_; }
   void Send(std::string part);
   void SendMessage(std::string message);  // whole, and one of several
   // Ends the call with OK, and keeps no more memory than was sent.

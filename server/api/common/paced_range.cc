@@ -9,6 +9,14 @@
 #include "kvstore/errors.h"
 
 namespace conclave::server {
+namespace {
+
+// A view keeps the write buffer of its time in memory, outside the budget, also after its flush.
+// Slow clients would each keep another one, so a view ends after about half a buffer of writes.
+constexpr uint64_t kWrittenBytesPerView = 8 << 20;
+constexpr Duration kViewCheckInterval = Milliseconds(200);
+
+}  // namespace
 
 PacedRange::PacedRange(const ApiContext& context, CallRef call,
                        const etcdserverpb::RangeRequest& request)
@@ -66,6 +74,21 @@ void PacedRange::Hold(std::unique_ptr<kv::RangeView> view) {
   progress_ = view->start();
   held_ = context().node->long_reads().Hold(std::move(view));
   pinned_at_ = context().node->lane()->Now();
+  kept_bytes_at_pin_ = context().node->store().KeptBytes();
+  if (!checks_view_) CheckViewMemory();
+}
+
+void PacedRange::CheckViewMemory() {
+  const uint64_t kept_bytes = context().node->store().KeptBytes();
+  kept_bytes_at_pin_ = std::min(kept_bytes_at_pin_, kept_bytes);  // a compaction lowers it
+  if (kept_bytes - kept_bytes_at_pin_ >= kWrittenBytesPerView && waits_for_room()) OnNoRoom();
+  checks_view_ = HasView() && !keeps_view_;
+  if (!checks_view_) return;
+  Executor* const lane = context().node->lane();
+  lane->RunAt(lane->Now() + kViewCheckInterval, [this, weak = std::weak_ptr(alive())] {
+    const std::shared_ptr<bool> still = weak.lock();
+    if (still != nullptr && *still && call().open()) CheckViewMemory();
+  });
 }
 
 bool PacedRange::KeepReadable() {

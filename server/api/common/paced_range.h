@@ -58,13 +58,17 @@ class PacedRange : public PacedAnswer {
   absl::Status Pin(bool needs_total);
   void Hold(std::unique_ptr<kv::RangeView> view);
   void OnCompacted();
+  // Releases the view if the client has no room and the store has grown much since its opening.
+  void CheckViewMemory();
   // `read` makes what `done` gets.
   template <typename Result, typename Read, typename Done>
   void ReadInView(Read read, Done done);
 
   std::shared_ptr<HeldRange> held_;
   Instant pinned_at_{};
-  bool keeps_view_ = false;  // to the end: there will be no other one of this revision
+  uint64_t kept_bytes_at_pin_ = 0;  // of the store
+  bool checks_view_ = false;        // a timer for CheckViewMemory is pending
+  bool keeps_view_ = false;         // to the end: there will be no other one of this revision
 };
 
 // One whose pieces are read one after the other, each when the client has room for it.

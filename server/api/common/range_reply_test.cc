@@ -242,6 +242,22 @@ TEST(RangeReplyTest, AViewIsNotHeldForAClientThatTakesNothing) {
   EXPECT_EQ(*stream.call().status(), kv::ErrCompacted());
 }
 
+TEST(RangeReplyTest, AWaitingRangeReleasesItsViewOnlyAfterManyWrites) {
+  for (const int megabytes : {1, 10}) {
+    TestApi api(1, SmallPieces());
+    api.PutMany(300, 50);
+    StoppedStream stream(&api);
+    for (int i = 0; i < megabytes; ++i) {
+      api.cluster().Put(0, "other", std::string(1'000'000, 'v'), std::make_shared<absl::Status>());
+      api.Run(Milliseconds(10));
+    }
+    api.Run(Milliseconds(500));
+    api.Compact(api.Put("100299", "changed"));
+    stream.Resume();
+    EXPECT_EQ(*stream.call().status(), megabytes == 10 ? kv::ErrCompacted() : absl::OkStatus());
+  }
+}
+
 TEST(RangeReplyTest, AViewIsNotHeldForLong) {
   ApiOptions options = SmallPieces();
   options.ranges.view_age_max = Seconds(2);
