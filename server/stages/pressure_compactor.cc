@@ -111,11 +111,12 @@ bool PressureCompactor::WouldEndanger(int64_t revision, uint64_t bytes) const {
   return quota != 0 && space.ChargedBytes() + bytes + margin >= quota;
 }
 
-bool PressureCompactor::IsReady() {
+bool PressureCompactor::IsMakingSpace() const {
   const kv::Store& store = *parts_.store;
-  return enabled() && !busy_ && !paused_ &&
-         store.compacted_physically() >= store.compact_revision() && parts_.is_reliable();
+  return busy_ || paused_ || store.compacted_physically() < store.compact_revision();
 }
+
+bool PressureCompactor::IsReady() { return enabled() && !IsMakingSpace() && parts_.is_reliable(); }
 
 void PressureCompactor::OnApplied() {
   if (IsReady()) CheckQuota(/*rejected_bytes=*/0, /*has_alarm=*/false);

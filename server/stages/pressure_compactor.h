@@ -54,6 +54,9 @@ class PressureCompactor {
   bool enabled() const;
   // Returns true if writing `bytes` more would bring a compaction of `revision` close.
   bool WouldEndanger(int64_t revision, uint64_t bytes) const;
+  // Returns true while a search for large deletes or a compaction is pending. WouldEndanger may
+  // then turn false without any further write.
+  bool IsMakingSpace() const;
   // Returns the latest compaction that this run of the member needed, unless its cause was a
   // disk that has since been enlarged or cleared of other files.
   const std::optional<Compaction>& last() const { return last_; }

@@ -90,9 +90,12 @@ absl::Status CheckSourceRevision(const ApiContext& context, const Policy& policy
                                  const etcdserverpb::TxnRequest& request) {
   if (policy.space == 0 || request.failure_size() != 1) return absl::OkStatus();
   const etcdserverpb::RangeRequest& source = request.failure(0).request_range();
+  const PressureCompactor& pressure = context.node->pressure();
   const bool endangers = source.count_only() && source.revision() > 0 &&
-                         context.node->pressure().WouldEndanger(source.revision(), policy.space);
-  return endangers ? kv::ErrNoSpace() : absl::OkStatus();
+                         pressure.WouldEndanger(source.revision(), policy.space);
+  if (!endangers) return absl::OkStatus();
+  // Clients retry after this error, whereas ErrNoSpace makes the user raise the quota.
+  return pressure.IsMakingSpace() ? kv::ErrTooManyRequests() : kv::ErrNoSpace();
 }
 
 absl::Status CheckAlarms(const ApiContext& context, const Policy& policy) {

@@ -375,5 +375,35 @@ TEST(KvServiceTest, AnyMemberTakesAWrite) {
   EXPECT_EQ(api.Ask<RangeResponse>(kRange, RangeOf("a"), api.leader())->kvs(0).value(), "value");
 }
 
+TEST(UndeleteAdmissionTest, IsRetriedWhileTheMemberSearchesForTheDelete) {
+  NodeOptions options;
+  options.space.quota_bytes = 100'000;
+  options.auto_compaction.under_pressure = UnderPressure::kAlways;
+  TestApi api(1, {}, {}, options);
+  int64_t before = 0;
+  for (int i = 0; i < 700; ++i) before = api.Put("k" + std::to_string(i), "v");
+  etcdserverpb::TxnRequest undelete;
+  undelete.add_success()->mutable_request_put()->set_key("k0");
+  etcdserverpb::RangeRequest& source = *undelete.add_failure()->mutable_request_range();
+  source.set_key("k0");
+  source.set_revision(before);
+  source.set_count_only(true);
+  etcdserverpb::DeleteRangeRequest remove;
+  remove.set_key("k");
+  remove.set_range_end("l");
+  std::shared_ptr<FakeCall> during_search;
+  api.cluster().member(0).reads->set_after_task([&](size_t) {
+    if (during_search != nullptr || api.cluster().store(0).revision() == before) return;
+    during_search = api.Start(0, "/etcdserverpb.KV/Txn", undelete.SerializeAsString());
+  });
+  ASSERT_EQ(api.StatusOf("/etcdserverpb.KV/DeleteRange", remove), absl::OkStatus());
+  api.Run(Seconds(1));
+  api.cluster().member(0).reads->set_after_task(nullptr);
+
+  ASSERT_NE(during_search, nullptr);
+  EXPECT_EQ(during_search->status(), kv::ErrTooManyRequests());
+  EXPECT_EQ(api.StatusOf("/etcdserverpb.KV/Txn", undelete), absl::OkStatus());
+}
+
 }  // namespace
 }  // namespace conclave::server
