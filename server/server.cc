@@ -136,7 +136,6 @@ Server::~Server() {
   metrics_only_.reset();
   telemetry_.reset();  // the member and the peers outlive it, and their callbacks check for null
   if (removal_timer_ != 0) loop_->CancelTimer(removal_timer_);
-  if (redirect_timer_ != 0) loop_->CancelTimer(redirect_timer_);
 }
 
 absl::StatusOr<std::unique_ptr<Server>> Server::Start(const ServerConfig& config,
@@ -151,7 +150,6 @@ absl::StatusOr<std::unique_ptr<Server>> Server::Start(const ServerConfig& config
   if (absl::Status status = server->StartClients(); !status.ok()) return status;
   LogConsoleAddress(config);
   server->node_->Start();
-  server->RedirectClientsWithoutLeader();
   return server;
 }
 
@@ -206,6 +204,7 @@ absl::Status Server::StartMember(uint64_t seed) {
   options->rate_limits = limits_file_ != nullptr ? &rate_limits_ : nullptr;
   options->audit_log = audit_log_.get();
   options->observer = this;
+  options->ask_to_reconnect = std::bind_front(&Server::AskClientsToReconnect, this);
   options->process_vitals = [this](conclavepb::MemberVitals& vitals) {
     if (telemetry_ != nullptr) telemetry_->AddVitals(vitals);
     AddTlsVitals(security_->expiry(), !config_.certs_dir.empty(), vitals);
@@ -365,7 +364,6 @@ void Server::OnRoleChange(const raft::RoleChange& change) {
       {{"role", raft::ToString(change.role)},
        {"term", change.term.value()},
        {"leader", HexId(change.leader.value())}});
-  RedirectClientsWithoutLeader();
 }
 
 void Server::ForEachClientServer(const std::function<void(Http2Server&)>& action) {
@@ -374,22 +372,10 @@ void Server::ForEachClientServer(const std::function<void(Http2Server&)>& action
   if (io_lanes_ != nullptr) io_lanes_->PostToAll(action);
 }
 
-// A client behind a load balancer reaches another member only on a new connection. It is asked
-// before LeaderGuard ends its streams, and again because it may come back here. The interval grows,
-// because no member is better when the quorum is lost.
-void Server::RedirectClientsWithoutLeader() {
-  if (node_->role().leader != raft::kNoNode) {
-    if (redirect_timer_ != 0) loop_->CancelTimer(std::exchange(redirect_timer_, 0));
-    return;
-  }
-  if (redirect_timer_ != 0) return;
-  const Duration interval = std::max(2 * node_->options().core.election_timeout,
-                                     member_->context().leader_guard->leaderless_for() / 10);
-  redirect_timer_ = loop_->RunAt(loop_->Now() + interval, [this] {
-    redirect_timer_ = 0;
-    ForEachClientServer(&Http2Server::AskToReconnect);
-    RedirectClientsWithoutLeader();
-  });
+void Server::AskClientsToReconnect(bool confirmed) {
+  Log(LogLevel::kWarn, "this member has no leader: asking its clients to use another member",
+      {{"why", confirmed ? "a peer has a leader" : "a majority of the voters does not respond"}});
+  ForEachClientServer(&Http2Server::AskToReconnect);
 }
 
 void Server::OnSheddingChanged() {

@@ -95,7 +95,7 @@ class Server : private NodeObserver {
   void EndRemoved(std::string_view who_says);
   void OnSpaceNews(SpaceNews news) override;
   void OnSheddingChanged() override;
-  void RedirectClientsWithoutLeader();
+  void AskClientsToReconnect(bool confirmed);
   void ForEachClientServer(const std::function<void(Http2Server&)>& action);
   void OnIntegrityNews(IntegrityNews news, raft::NodeId member) override;
   void OnSnapshotNews(std::string_view line) override;
@@ -143,7 +143,6 @@ class Server : private NodeObserver {
   std::unique_ptr<zookeeper::Port> zookeeper_;  // with --listen-zookeeper-urls
   std::optional<CopyCleaner> copies_;
   TimerId removal_timer_ = 0;
-  TimerId redirect_timer_ = 0;
   std::atomic<bool> may_serve_ = false;
   bool published_ = false;
   bool removed_ = false;

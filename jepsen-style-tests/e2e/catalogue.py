@@ -153,6 +153,7 @@ add("forming_resize", "e2e", "e2e.forming.resize_test", f"{CTL} conclave-links l
 add("forming_history", "e2e", "e2e.forming.history_test", f"{CTL} conclave-backup conclave-snapshot", arguments="-k Static")
 add_variant("forming_history_full", "e2e full", "forming_history", arguments="", without="forming_history")
 add("containment", "e2e load", "e2e.faults.containment_test", f"{CTL} conclave-links libconclave_faults.so", "protoc")
+add("streams_full", "e2e full", "e2e.faults.streams_test", f"{CTL} conclave-links libconclave_faults.so", "etcdctl")
 add("election_guide", "e2e", "e2e.client.election_guide_test", f"{CTL} examples/election_snippets")
 for topic, tools in {"protocol": "", "bindings": "gcc", "guide": "cc"}.items():
     add(f"lead_{topic}", "e2e", f"e2e.client.lead.{topic}_test", CTL, tools, arguments="-k Quick")

@@ -1,5 +1,6 @@
 #include "kvstore/watch/hub_stream.h"
 
+#include <algorithm>
 #include <utility>
 #include <vector>
 
@@ -107,6 +108,11 @@ void HubStream::CancelUnless(absl::FunctionRef<bool(const KeyRange&)> allowed,
     SIM_REACHED("watch.permission_lost");
     CancelWithReason(watcher, reason);
   }
+}
+
+bool HubStream::WatchesAny(absl::FunctionRef<bool(const KeyRange&)> matches) const {
+  return std::ranges::any_of(watchers_,
+                             [&](const auto& watcher) { return matches(watcher.second->range); });
 }
 
 void HubStream::CancelWithReason(Watcher* watcher, std::string_view reason) {

@@ -36,6 +36,7 @@ class HubStream final : public WatchStream {
   void Cancel(int64_t watch_id) override;
   void CancelUnless(absl::FunctionRef<bool(const KeyRange&)> allowed,
                     std::string_view reason) override;
+  bool WatchesAny(absl::FunctionRef<bool(const KeyRange&)> matches) const override;
   void RequestProgress() override;
   void Resume() override;
   size_t watcher_count() const override { return watchers_.size(); }

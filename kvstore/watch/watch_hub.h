@@ -105,6 +105,8 @@ class WatchStream {
   // imply that all its parts are, because one call may then cover all watchers.
   virtual void CancelUnless(absl::FunctionRef<bool(const KeyRange&)> allowed,
                             std::string_view reason) = 0;
+  // Returns true if the range of any watcher `matches`.
+  virtual bool WatchesAny(absl::FunctionRef<bool(const KeyRange&)> matches) const = 0;
   // Manual progress: one response with watch_id -1 if every watcher is synced, else nothing.
   virtual void RequestProgress() = 0;
   // The sink became writable again.

@@ -53,6 +53,7 @@ Member::Member(MemberOptions options, std::unique_ptr<Node> node, PeerCalls* pee
     : options_(std::move(options.api)),
       node_(std::move(node)),
       leader_guard_(node_->lane(), options.node.core.election_timeout),
+      client_redirect_(node_.get(), peers, std::move(options.ask_to_reconnect)),
       leases_(node_.get(), peers),
       lease_limit_(node_.get()),
       members_(options.membership, node_.get(), peers),
@@ -66,6 +67,7 @@ Member::Member(MemberOptions options, std::unique_ptr<Node> node, PeerCalls* pee
       authentication_(std::move(options.authentication), node_.get()),
       context_{.node = node_.get(),
                .leader_guard = &leader_guard_,
+               .client_redirect = &client_redirect_,
                .lease_keeper = &leases_,
                .lease_limit = &lease_limit_,
                .member_keeper = &members_,
@@ -111,6 +113,11 @@ Member::Member(MemberOptions options, std::unique_ptr<Node> node, PeerCalls* pee
 }
 
 Member::~Member() = default;
+
+void Member::OnRoleChange(const raft::RoleChange& change) {
+  leader_guard_.OnRoleChange(change);
+  client_redirect_.OnRoleChange(change);
+}
 
 void Member::OnSheddingChanged() {
   if (node_->sheds_clients()) zookeeper_->CloseAll();

@@ -8,6 +8,7 @@
 #include "raft/core/core.h"
 #include "raft/transport/peer_calls.h"
 #include "server/api/common/authentication.h"
+#include "server/api/common/client_redirect.h"
 #include "server/api/common/leader_guard.h"
 #include "server/api/common/service.h"
 #include "server/api/configuration/flag_service.h"
@@ -44,6 +45,7 @@ struct MemberOptions {
   NodeObserver* observer = nullptr;
   DiagnosisService::ProcessVitals process_vitals = {};
   JoinTransport* vitals_transport = nullptr;
+  ClientRedirect::AskToReconnect ask_to_reconnect = {};
 };
 
 class Member : private NodeObserver {
@@ -66,12 +68,13 @@ class Member : private NodeObserver {
 
  private:
   Member(MemberOptions options, std::unique_ptr<Node> node, PeerCalls* peers);
-  void OnRoleChange(const raft::RoleChange& change) override { leader_guard_.OnRoleChange(change); }
+  void OnRoleChange(const raft::RoleChange& change) override;
   void OnSheddingChanged() override;
 
   const ApiOptions options_;
   const std::unique_ptr<Node> node_;
   LeaderGuard leader_guard_;
+  ClientRedirect client_redirect_;
   LeaseKeeper leases_;
   LeaseLimit lease_limit_;
   MemberKeeper members_;

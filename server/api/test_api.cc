@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "kvstore/errors.h"
 #include "server/auth/cheap_hash.h"
 #include "server/auth/simple_tokens.h"
 
@@ -29,15 +30,19 @@ void TestPeerCalls::CallPeer(raft::NodeId peer, PeerMethod method, std::string r
   if (IsNodeMethod(method)) {
     return network_->CallPeer(peer, method, std::move(request), timeout, std::move(answer));
   }
-  ++asked_;
+  if (method != PeerMethod::kStatus) ++asked_;  // a member without a leader asks by itself
   if (!failure_.ok()) return answer(failure_);
   const size_t index = api_->cluster_.IndexOf(peer);
   if (index == api_->members_.size()) return answer(absl::UnavailableError("never started"));
+  const bool is_cut = method == PeerMethod::kStatus && !network_->ConnectedSince(peer) &&
+                      !status_links_.contains(peer);
+  if (is_cut || !api_->cluster_.up(index)) return answer(kv::ErrNoLeader());
   Executor* lane = api_->cluster_.node(index).lane();
-  lane->RunAt(lane->Now() + Milliseconds(1), [this, lane, index, method,
+  lane->RunAt(lane->Now() + Milliseconds(1), [api = api_, lane, index, method,
                                               request = std::move(request),
                                               answer = std::move(answer)]() mutable {
-    api_->member(index).peers().handlers_.at(method)(
+    if (!api->cluster_.up(index)) return answer(kv::ErrNoLeader());
+    api->member(index).peers().handlers_.at(method)(
         request, [lane, answer = std::move(answer)](absl::StatusOr<std::string> response) mutable {
           lane->RunAt(lane->Now() + Milliseconds(1),
                       [answer = std::move(answer), response = std::move(response)]() mutable {
@@ -72,6 +77,7 @@ TestApiMember::TestApiMember(TestApi* api, MemberOptions options, const Executor
       .draw_token_prefix = [n = 0]() mutable { return "token" + std::to_string(++n); },
       .certificates_name_users = true};
   options.observer = this;
+  options.ask_to_reconnect = [this](bool /*confirmed*/) { ++redirects_; };
   member_ = Member::Open(std::move(options), executors, clock, machine.storage.get(),
                          machine.transport.get(), &peers_);
 }

@@ -6,6 +6,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -42,6 +43,8 @@ class TestPeerCalls : public PeerCalls {
   void set_failure(const absl::Status& failure) { failure_ = failure; }
   // While set, nobody can be asked at all.
   void set_cut_off(bool cut_off) { cut_off_ = cut_off; }
+  // Lets calls for the status reach `peer` even if the cluster's link to it is cut.
+  void KeepStatusLink(raft::NodeId peer) { status_links_.insert(peer); }
   size_t asked() const { return asked_; }
 
  private:
@@ -49,6 +52,7 @@ class TestPeerCalls : public PeerCalls {
   PeerCalls* const network_;
   std::map<PeerMethod, Handler> handlers_;
   absl::Status failure_;
+  std::set<raft::NodeId> status_links_;
   bool cut_off_ = false;
   size_t asked_ = 0;
 };
@@ -67,6 +71,8 @@ class TestApiMember : private NodeObserver {
   ReplyBudget& reply_budget() { return member_->reply_budget(); }
   zookeeper::Service& zookeeper() { return member_->zookeeper(); }
   bool removed() const { return removed_; }
+  // Returns how often the member has asked its clients to reconnect.
+  int redirects() const { return redirects_; }
 
  private:
   void OnRemoved() override { removed_ = true; }
@@ -74,6 +80,7 @@ class TestApiMember : private NodeObserver {
   TestPeerCalls peers_;
   std::unique_ptr<Member> member_;
   bool removed_ = false;
+  int redirects_ = 0;
 };
 
 class TestApi {

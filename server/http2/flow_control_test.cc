@@ -85,6 +85,28 @@ TEST_F(FlowControlTest, AnAbandonedCallIsResetThoughItsWindowIsFull) {
   EXPECT_FALSE(client->disconnected());
 }
 
+TEST_F(FlowControlTest, AnAbandonedBidirectionalStreamEndsWithUnavailable) {
+  auto client = NewClient(kNoGrants);
+  const int32_t id = client->Open(kChat);
+  client->Send(id, std::string(200'000, 'x'));
+  ASSERT_TRUE(loop_.RunUntil([&] { return !client->call(id).body.empty(); }));
+  chats_.at(0)->Abandon();
+  ASSERT_TRUE(RunUntilClosed(*client, id));
+  EXPECT_EQ(client->call(id).status(), static_cast<int>(absl::StatusCode::kUnavailable));
+  EXPECT_EQ(client->call(id).error_code, 0u);
+  EXPECT_FALSE(client->disconnected());
+}
+
+TEST_F(FlowControlTest, AnAbandonedStreamNeverReportsSuccess) {
+  auto client = NewClient(kNoGrants);
+  const int32_t id = client->Open(kChat);
+  client->Send(id, std::string(200'000, 'x'), /*end=*/true);
+  ASSERT_TRUE(loop_.RunUntil([&] { return !chats_.empty() && !chats_[0]->open(); }));
+  chats_.at(0)->Abandon();
+  ASSERT_TRUE(RunUntilClosed(*client, id));
+  EXPECT_EQ(client->call(id).status(), -1);
+}
+
 TEST_F(FlowControlTest, AStuckStreamDoesNotHoldUpOthersOfItsConnection) {
   auto client = NewClient({.grant_windows = false, .stream_window = 60000});
   client->Call(kProduce, "");

@@ -51,8 +51,7 @@ class Http2Server {
   // once.
   void Shutdown(Instant deadline, Task done);
 
-  // Asks all clients to reconnect (GOAWAY; `Connection: close`). Open calls continue, except on
-  // connections that have renewed leases.
+  // Asks all clients to reconnect (GOAWAY; `Connection: close`). Open calls continue.
   void AskToReconnect();
   // With true, closes all connections, and from then on those of new gRPC clients.
   void RejectGrpc(bool rejects);

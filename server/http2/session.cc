@@ -23,8 +23,6 @@ constexpr size_t kUnreadHttpReplyBytesMax = 8 << 20;
 // How long to wait for the answer to the ping that follows the notice of a GOAWAY.
 constexpr Duration kDrainPingTimeout = Seconds(1);
 
-constexpr std::string_view kKeepAliveMethod = "/etcdserverpb.Lease/LeaseKeepAlive";
-
 void AppendSetting(Http2Setting setting, uint32_t value, std::string* payload) {
   AppendUint16(static_cast<uint16_t>(setting), payload);
   AppendUint32(value, payload);
@@ -103,11 +101,10 @@ void Session::StartCall(StreamCall* call, bool input_ended) {
     return ResetCall(call, Http2Error::kProtocol);
   }
   if (output_bytes_ > static_cast<int64_t>(context_->http2.connection_output_bytes_max)) {
-    call->Refuse(kHttpStatusOk,
-                 absl::ResourceExhaustedError("too many unread response bytes on this connection"));
+    const absl::StatusCode code = call->IsBidirectional() ? absl::StatusCode::kUnavailable
+                                                          : absl::StatusCode::kResourceExhausted;
+    call->Refuse(kHttpStatusOk, {code, "too many unread response bytes on this connection"});
   } else {
-    const Method* const method = call->headers().method();
-    renews_leases_ |= method != nullptr && method->path == kKeepAliveMethod;
     call->Start();
   }
   if (input_ended) EndInput(call);
@@ -161,7 +158,14 @@ void Session::Pump() {
   if (ended_) return;
   looking_at_.swap(abandoned_);
   for (const int32_t stream_id : looking_at_) {
-    if (StreamCall* const call = Find(stream_id)) ResetCall(call, Http2Error::kEnhanceYourCalm);
+    StreamCall* const call = Find(stream_id);
+    if (call == nullptr) continue;
+    // Trailers need no window. They must not report success, because responses are dropped.
+    if (call->IsBidirectional() && !call->status().ok()) {
+      EndStream(call);
+    } else {
+      ResetCall(call, Http2Error::kEnhanceYourCalm);
+    }
   }
   looking_at_.clear();
   // Also before the responses, because a download may fill the connection in every turn.
@@ -315,12 +319,6 @@ void Session::Drain() {
     goaway_timer_ = 0;
     EndDraining();
   });
-}
-
-// A client's leases and watches must move together. A candidate that renewed its lease elsewhere,
-// but kept its watch here, would win a lock without noticing, and block all other candidates.
-void Session::AskToReconnect() {
-  renews_leases_ ? Terminate(Http2Error::kNone, "this member has no leader") : Drain();
 }
 
 void Session::EndDraining() {

@@ -40,15 +40,15 @@ class Session : public ProtocolHandler, private TurnEndListener {
   // GOAWAY in two steps (RFC 9113 section 6.8): a notice, so that calls already on their way are
   // still served, then the real one. Closes the connection when the last call is over.
   void Drain() override;
-  void AskToReconnect() override;
+  void AskToReconnect() override { Drain(); }
 
   // What follows is for the calls.
   const ServerContext& context() const { return *context_; }
   const std::shared_ptr<const CallPeer>& peer() const { return peer_; }
   // The call has something to send, or may have: at the end of the turn.
   void Enqueue(StreamCall* call);
-  // Ends the stream of a call whose client has not taken its response for long; it sees
-  // ResourceExhausted. Ends the connection if it is the socket that is stuck.
+  // Ends the stream of a call whose client has not taken its response for long, as Call::Abandon
+  // describes. Ends the connection if it is the socket that is stuck.
   void ResetLater(StreamCall* call);
   // Lets the client send again on a stream that was paused.
   void OnReadingResumed(StreamCall* call) {
@@ -204,8 +204,7 @@ class Session : public ProtocolHandler, private TurnEndListener {
   uint32_t unread_controls_ = 0;  // sent while the client was not reading
   bool stuck_ = false;            // the client does not read its socket
   bool draining_ = false;
-  bool renews_leases_ = false;  // it has carried a keepalive stream
-  bool goaway_sent_ = false;    // the real one
+  bool goaway_sent_ = false;  // the real one
   bool goaway_seen_ = false;
   TimerId goaway_timer_ = 0;
   bool ended_ = false;  // the connection is being closed; nothing is sent or heard any more

@@ -31,6 +31,11 @@ std::optional<std::string_view> StreamCall::Metadata(std::string_view name) cons
   return headers_.Metadata(name);
 }
 
+bool StreamCall::IsBidirectional() const {
+  const Method* const method = headers_.method();
+  return method != nullptr && method->kind == MethodKind::kBidirectional;
+}
+
 void StreamCall::SetHandler(std::unique_ptr<StreamHandler> handler) {
   CHECK(handler_ == nullptr);
   handler_ = std::move(handler);
@@ -308,7 +313,10 @@ void StreamCall::Finish(const absl::Status& status) {
 
 void StreamCall::Abandon() {
   if (closed_) return;
-  Finish(absl::ResourceExhaustedError("the client does not take the response"));
+  Finish(IsBidirectional()
+             ? absl::UnavailableError("conclave: the client has stopped reading this stream, and "
+                                      "the member needs the memory; open the stream again")
+             : absl::ResourceExhaustedError("the client does not take the response"));
   session_->ResetLater(this);
 }
 

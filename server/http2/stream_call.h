@@ -50,6 +50,9 @@ class StreamCall final : public Call, public std::enable_shared_from_this<Stream
   // What follows is the session's.
   int32_t stream_id() const { return stream_id_; }
   RequestHeaders& headers() { return headers_; }
+  // Returns true for a watch or keepalive stream. Clients open it again after Unavailable, but not
+  // after ResourceExhausted.
+  bool IsBidirectional() const;
 
   // The headers are complete: refuses the call or starts its method.
   void Start();

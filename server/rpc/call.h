@@ -106,7 +106,7 @@ class Call {
   // Ends the RPC with `status` after what is queued. Only the first call counts.
   virtual void Finish(const absl::Status& status) = 0;
   // Ends the RPC and drops what is queued, also after Finish, for a client that does not take it.
-  // All it can still be told is ResourceExhausted.
+  // A bidirectional stream ends with Unavailable, and any other call with ResourceExhausted.
   virtual void Abandon() = 0;
 
   // Response bytes not yet taken by the client's flow control window.

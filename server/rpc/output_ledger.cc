@@ -1,6 +1,7 @@
 #include "server/rpc/output_ledger.h"
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 #include "server/rpc/remote_output.h"
@@ -22,6 +23,12 @@ bool WaitsForSender(Call* call) {
 }
 
 uint64_t MemoryOf(const OutputLedger::Entry& entry) { return entry.counted + entry.reserved; }
+
+// Returns how much all stalled watches may hold before one with this cost is evicted. An eighth of
+// the budget blocks no reservation, and half of it blocks no chunked range or other output.
+uint64_t ToleratedWatchBytes(EvictionCost cost, uint64_t budget) {
+  return cost == EvictionCost::kResumeWatch ? budget / 8 : budget / 2;
+}
 
 }  // namespace
 
@@ -74,18 +81,25 @@ void OutputLedger::Sweep(Instant now) {
 size_t OutputLedger::EvictStalled(uint64_t bytes, Instant since) {
   std::vector<std::shared_ptr<Entry>> stalled;
   uint64_t freed = 0;
+  uint64_t watch_bytes = 0;
   for (const std::shared_ptr<Entry>& entry : entries_) {
     // An abandoned call keeps its reservation until the transport has closed it.
     if (entry->call.expired()) freed += entry->reserved;
-    if (entry->queued > 0 && entry->progress_at <= since) stalled.push_back(entry);
+    if (entry->queued == 0 || entry->progress_at > since) continue;
+    stalled.push_back(entry);
+    if (entry->cost != EvictionCost::kRetry) watch_bytes += MemoryOf(*entry);
   }
   // Flow control can hide the progress of a slow reader for seconds, so short stalls come last.
   std::ranges::stable_sort(stalled, {}, [](const std::shared_ptr<Entry>& entry) {
-    return std::pair(MemoryOf(*entry) <= kSmallOutputBytes, entry->progress_at);
+    return std::tuple(entry->cost, MemoryOf(*entry) <= kSmallOutputBytes, entry->progress_at);
   });
   size_t evicted = 0;
   for (; freed < bytes && evicted < stalled.size(); ++evicted) {
     Entry& entry = *stalled[evicted];
+    if (entry.cost != EvictionCost::kRetry) {
+      if (watch_bytes <= ToleratedWatchBytes(entry.cost, limit_)) break;
+      watch_bytes -= MemoryOf(entry);
+    }
     freed += MemoryOf(entry);
     if (const CallRef call = std::exchange(entry.call, {}).lock()) call->Abandon();
     Measure(entry, since);

@@ -16,12 +16,20 @@ namespace conclave::server {
 // A call with at most this much output does not compete with larger ones.
 inline constexpr uint64_t kSmallOutputBytes = 64 << 10;
 
+// What a client loses if its call is evicted, in the order of eviction.
+enum class EvictionCost : uint8_t {
+  kRetry,        // it repeats a request, or reconnects
+  kResumeWatch,  // it resumes its watches, unless their history is compacted by then
+  kLoseWatch,    // it may never watch again
+};
+
 class OutputLedger {
  public:
   // The output of one call.
   struct Entry {
     // The owner sets these, and then calls Update.
     std::weak_ptr<Call> call;
+    EvictionCost cost = EvictionCost::kRetry;
     uint64_t granted = 0;   // for a response that is not sent yet
     uint64_t held = 0;      // in the service's own queue
     uint64_t sent = 0;      // given to the call since it was last counted
@@ -42,8 +50,9 @@ class OutputLedger {
   void Update(const std::shared_ptr<Entry>& entry, Instant now);
   // Counts all entries again, and forgets the empty ones.
   void Sweep(Instant now);
-  // Abandons calls without progress since `since`, the longest stall first, until `bytes` are free
-  // or about to be. Returns their number. Requires a recent sweep.
+  // Abandons calls without progress since `since`, until `bytes` are free or about to be. It takes
+  // the lowest cost first, and then the longest stall. It takes a watch only if the stalled watches
+  // are themselves the cause of the shortage. Returns the number of calls. Requires a recent sweep.
   size_t EvictStalled(uint64_t bytes, Instant since);
 
   uint64_t small_bytes() const { return small_bytes_; }

@@ -5,10 +5,11 @@
 
 namespace conclave::server {
 
-ReplyAccount::ReplyAccount(ReplyBudget* budget, const CallRef& stream)
+ReplyAccount::ReplyAccount(ReplyBudget* budget, const CallRef& stream, EvictionCost cost)
     : budget_(budget),
       budget_alive_(budget->alive_),
-      entry_(std::make_shared<OutputLedger::Entry>(OutputLedger::Entry{.call = stream})) {}
+      entry_(std::make_shared<OutputLedger::Entry>(
+          OutputLedger::Entry{.call = stream, .cost = cost})) {}
 
 ReplyAccount::~ReplyAccount() {
   entry_->held = 0;

@@ -17,7 +17,8 @@ class ReplyAccount {
  public:
   // A unary request needs no `stream`, because Call::Reply counts its response. Only Release and
   // the destructor may run after the budget is gone.
-  explicit ReplyAccount(ReplyBudget* budget, const CallRef& stream = nullptr);
+  explicit ReplyAccount(ReplyBudget* budget, const CallRef& stream = nullptr,
+                        EvictionCost cost = EvictionCost::kRetry);
   ~ReplyAccount();
   ReplyAccount(const ReplyAccount&) = delete;
   ReplyAccount& operator=(const ReplyAccount&) = delete;

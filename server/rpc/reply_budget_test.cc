@@ -59,6 +59,51 @@ TEST(OutputLedger, DoesNotEvictAClientForItsBusyIoThread) {
   }
 }
 
+class EvictionOrderTest : public ::testing::Test {
+ protected:
+  // Adds a call whose client has stopped reading, later than those before it.
+  std::shared_ptr<FakeCall> Stall(EvictionCost cost, size_t mebibytes) {
+    auto call = std::make_shared<FakeCall>();
+    call->BlockOutput(mebibytes << 20);
+    const OutputLedger::Entry entry{.call = call, .cost = cost};
+    ledger_.Update(std::make_shared<OutputLedger::Entry>(entry), now_ += Seconds(1));
+    return call;
+  }
+  size_t Evict(uint64_t mebibytes) {
+    ledger_.Sweep(now_ += Seconds(4));
+    return ledger_.EvictStalled(mebibytes << 20, now_ - Seconds(3));
+  }
+
+  OutputLedger ledger_{64 << 20};
+  Instant now_{};
+};
+
+TEST_F(EvictionOrderTest, ListsOfOthersEndNoPausedWatch) {
+  const auto watch = Stall(EvictionCost::kLoseWatch, 4);
+  const auto resuming = Stall(EvictionCost::kResumeWatch, 4);
+  EXPECT_EQ(Evict(1000), 0u);
+  const auto list = Stall(EvictionCost::kRetry, 50);
+  EXPECT_EQ(Evict(1000), 1u);
+  EXPECT_TRUE(list->abandoned());
+}
+
+TEST_F(EvictionOrderTest, WatchesThatResumeGoAfterRequestsAndBeforeOtherWatches) {
+  const auto watch = Stall(EvictionCost::kLoseWatch, 30);
+  const auto resuming = Stall(EvictionCost::kResumeWatch, 4);
+  const auto list = Stall(EvictionCost::kRetry, 4);
+  EXPECT_EQ(Evict(1), 1u);
+  EXPECT_TRUE(list->abandoned());
+  EXPECT_EQ(Evict(1000), 1u);
+  EXPECT_TRUE(resuming->abandoned());
+}
+
+TEST_F(EvictionOrderTest, OtherWatchesGoOnlyWhileTheyHoldOverHalfOfTheBudget) {
+  std::vector<std::shared_ptr<FakeCall>> watches(10);
+  for (auto& watch : watches) watch = Stall(EvictionCost::kLoseWatch, 4);
+  EXPECT_EQ(Evict(1000), 2u);
+  EXPECT_TRUE(watches[0]->abandoned() && watches[1]->abandoned());
+}
+
 TEST(ReplyBudget, EvictsTheLongestStalledReservationAndWaitsForItsRelease) {
   ManualExecutor lane;
   ReplyBudget budget({.bytes = 64 << 20}, &lane);

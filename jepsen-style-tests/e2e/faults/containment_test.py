@@ -70,15 +70,17 @@ class ContainmentTest(unittest.TestCase):
         full.wait_ready()
         self.assertEqual(nodes.ctl("get", "k", via=[full]), "k\nlast\n")
 
-    def test_a_member_without_a_leader_ends_only_what_needs_one(self):
-        nodes = self.enterContext(Nodes(3))
-        alone, *others = nodes.form()
+    def test_a_cut_off_member_ends_only_what_must_move(self):
+        nodes = self.enterContext(Nodes(3, links=True))
+        nodes.form()
+        leader = nodes.leader()
+        alone = next(node for node in nodes if node is not leader)
         client = self.connect(alone)
-        renewals = self.open_stream(client, "Lease.LeaseKeepAlive", ID=client.call_until_served("Lease.LeaseGrant", TTL=600).ID)
-        candidates_watch = self.open_stream(client, "Watch.Watch", create_request={"key": b"k"})
-        watch = self.open_stream(self.connect(alone), "Watch.Watch", create_request={"key": b"k"})
-        for node in others:
-            node.kill()
+        lease = client.call_until_served("Lease.LeaseGrant", TTL=600).ID
+        renewals = self.open_stream(client, "Lease.LeaseKeepAlive", ID=lease)
+        candidates_watch = self.open_stream(client, "Watch.Watch", create_request={"key": b"lock/%x" % lease})
+        watch = self.open_stream(client, "Watch.Watch", create_request={"key": b"k"})
+        nodes.faults.cut(alone, leader)
         for _ in range(2):  # a client that comes back is asked again
             with http2.RawConnection(alone.client_address) as raw:
                 raw.open_http2()
@@ -86,9 +88,10 @@ class ContainmentTest(unittest.TestCase):
             self.assertEqual(client.call_until_served("KV.Range", key=b"k", serializable=True).count, 0)
         self.assert_ends(renewals)
         self.assert_ends(candidates_watch)
+        self.assertIn("a peer has a leader", alone.log())
         self.assertEqual(client.call_until_served("Maintenance.Status").leader, 0)
-        nodes.start(others)
-        nodes.ctl("put", "k", "v")
+        nodes.faults.heal()
+        nodes.ctl("put", "k", "v", via=[leader])
         self.assertEqual(next(watch).events[0].kv.value, b"v")
 
     def test_forming_and_healing_spread_the_voters_over_zones(self):

@@ -9,6 +9,7 @@
 #include "kvstore/backup/bolt_format.h"
 #include "kvstore/errors.h"
 #include "server/api/common/authentication.h"
+#include "server/api/common/client_redirect.h"
 #include "server/api/common/leader_guard.h"
 #include "server/api/common/service.h"
 #include "server/membership/peer_features.h"
@@ -281,7 +282,7 @@ void SignInIfLeaderless(const ApiContext& context, const std::weak_ptr<PendingLo
     return;
   }
   login->local = true;
-  if (!CheckNotFenced(context, login->call)) return;
+  if (context.node->fenced()) return login->call->Finish(ErrQuarantined(*login->call));
   SignIn(context, login->call, login->request.name(), login->request.password(),
          TokenReach::kThisMember);
 }
@@ -290,7 +291,7 @@ void Authenticate(const ApiContext& context, const CallRef& call, AuthenticateRe
                   std::string_view) {
   // Inconsistent keys can quarantine all members for good, and `doctor` must then still work.
   const bool local = context.node->inconsistent() && call->Metadata("hasleader") != "true";
-  if (!local && !CheckNotFenced(context, call)) return;
+  if (!local && context.node->fenced()) return call->Finish(ErrQuarantined(*call));
   if (!context.authentication->HasRoomFor(*call)) return call->Finish(kv::ErrTooManyRequests());
   if (local) {
     return SignIn(context, call, request.name(), request.password(), TokenReach::kThisMember);

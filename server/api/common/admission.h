@@ -141,7 +141,10 @@ inline Policy PolicyOf(const etcdserverpb::AuthRoleGrantPermissionRequest&) { re
 inline Policy PolicyOf(const etcdserverpb::AuthRoleRevokePermissionRequest&) { return {}; }
 
 // ---- Streams, when they begin; each of their messages is judged by itself. ----
-inline Policy PolicyOf(const etcdserverpb::WatchRequest&) { return {.access = Access::kAnybody}; }
+// The Watch service checks the quarantine itself.
+inline Policy PolicyOf(const etcdserverpb::WatchRequest&) {
+  return {.access = Access::kAnybody, .fenced = true};
+}
 inline Policy PolicyOf(const etcdserverpb::LeaseKeepAliveRequest&) {
   return {.access = Access::kAnybody, .fenced = true};
 }

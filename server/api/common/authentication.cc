@@ -16,6 +16,8 @@ namespace {
 // These bound the memory of the logins that wait for one comparison. Others get their own.
 constexpr size_t kSharedLoginsMax = 1024;
 constexpr size_t kSharedLoginBytesMax = 1024;  // of the name and the password
+// A simple token ends with the index of its log entry, and no entry has this one.
+constexpr std::string_view kLocalTokenSuffix = ".0";
 
 // As the client sent it, in either of the two headers.
 std::optional<std::string_view> TokenOf(const Call& call) {
@@ -49,6 +51,11 @@ absl::Status Authentication::Identify(Call& call) const {
     call.SetPrincipal({}, 0);
   }
   return absl::OkStatus();
+}
+
+bool Authentication::HasLocalToken(const Call& call) {
+  const std::optional<std::string_view> token = TokenOf(call);
+  return token && token->ends_with(kLocalTokenSuffix);
 }
 
 absl::Status Authentication::CheckCertificate(const Call& call) const {
@@ -133,7 +140,7 @@ void Authentication::OnPasswordRight(std::string user, uint64_t revision, TokenR
       return done(parts_.tokens->Make({.user = std::move(user), .revision = auth.revision()}));
     }
     SIM_REACHED("api.auth.local_token");
-    std::string token = parts_.draw_token_prefix().append(".0");  // no entry has that index
+    std::string token = parts_.draw_token_prefix().append(kLocalTokenSuffix);
     parts_.tokens->Add(token, user);
     return done(std::move(token));
   }

@@ -48,6 +48,9 @@ class Authentication : private kv::SignInObserver {
   // ErrInvalidAuthToken if its token is not one, or not any more.
   absl::Status Identify(Call& call) const;
 
+  // Returns true if the call's token was issued with TokenReach::kThisMember, by any member.
+  static bool HasLocalToken(const Call& call);
+
   // Returns Unauthenticated for a client without the optional certificate while authentication is
   // disabled, because nothing else would restrict it.
   absl::Status CheckCertificate(const Call& call) const;

@@ -134,7 +134,7 @@ TEST_F(HasLeaderTest, WithALeaderNothingIsRefused) {
   EXPECT_TRUE(Start("/etcdserverpb.Lease/LeaseLeases", "true")->status()->ok());
 }
 
-TEST_F(HasLeaderTest, OnlyOpenStreamsThatNeedALeaderEndLater) {
+TEST_F(HasLeaderTest, OnlyOpenStreamsThatAskForALeaderEndLater) {
   const auto watch = Start("/etcdserverpb.Watch/Watch", "true");
   const auto keep_alive = Start("/etcdserverpb.Lease/LeaseKeepAlive", "false");
   const auto patient = Start("/etcdserverpb.Watch/Watch", "false");
@@ -143,7 +143,7 @@ TEST_F(HasLeaderTest, OnlyOpenStreamsThatNeedALeaderEndLater) {
   EXPECT_FALSE(watch->status().has_value());
   api_.Run(Milliseconds(200));
   EXPECT_EQ(watch->status(), kv::ErrNoLeader());
-  EXPECT_EQ(keep_alive->status(), kv::ErrNoLeader());
+  EXPECT_FALSE(keep_alive->status().has_value());
   EXPECT_FALSE(patient->status().has_value());
 }
 

@@ -29,6 +29,7 @@ namespace conclave::server {
 class AuditLog;
 class Authentication;
 class Autopilot;
+class ClientRedirect;
 class LeaderGuard;
 class LeaseKeeper;
 class LeaseLimit;
@@ -62,6 +63,7 @@ struct ApiOptions {
 struct ApiContext {
   Node* node = nullptr;
   LeaderGuard* leader_guard = nullptr;
+  ClientRedirect* client_redirect = nullptr;
   LeaseKeeper* lease_keeper = nullptr;
   LeaseLimit* lease_limit = nullptr;
   MemberKeeper* member_keeper = nullptr;

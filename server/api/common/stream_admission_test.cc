@@ -246,6 +246,30 @@ TEST_F(StreamAdmissionTest, ARevocationThatArrivesInASnapshotCancelsTheWatch) {
   EXPECT_THAT(Received(stream), ElementsAre("denied 0", "b/1"));
 }
 
+TEST_F(StreamAdmissionTest, TheTokenOfACutOffMemberMakesTheGoClientAuthenticateAgain) {
+  Enable();
+  api_.Run(Seconds(1));
+  api_.cluster().Isolate(member_);
+  api_.Run(Seconds(5));
+  const std::string local_token = ByToken().at("token");
+  const auto watch_with = [this](size_t member, const std::string& token) {
+    Stream stream =
+        api_.Start(member, kWatchPath, {}, {{"token", token}, {"client-api-version", "3.7"}});
+    Create(stream, "a/1");
+    return stream;
+  };
+  for (const size_t member : {api_.leader(), member_}) {
+    const Stream stream = watch_with(member, local_token);
+    api_.Run(Seconds(10));
+    EXPECT_THAT(Received(stream), IsEmpty());
+    EXPECT_TRUE(absl::IsUnavailable(stream->status().value_or(absl::OkStatus())));
+    EXPECT_NE(stream->status(), kv::ErrNoLeader());
+  }
+  // A client with a fixed token would retry for ever.
+  EXPECT_THAT(Received(watch_with(api_.leader(), "expired.7")),
+              ElementsAre(HasSubstr("invalid auth token")));
+}
+
 TEST_F(StreamAdmissionTest, ObserveEndsWithItsPermission) {
   Enable();
   Put("a/1");

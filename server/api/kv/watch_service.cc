@@ -2,17 +2,23 @@
 // 6).
 #include <fmt/format.h>
 
+#include <algorithm>
+#include <charconv>
 #include <deque>
 #include <memory>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "base/probe.h"
+#include "base/seeded_bug.h"
 #include "base/text.h"
 #include "kvstore/errors.h"
 #include "kvstore/kv_encoding.h"
 #include "kvstore/watch/key_range.h"
 #include "kvstore/watch/watch_hub.h"
+#include "server/api/common/authentication.h"
+#include "server/api/common/client_redirect.h"
 #include "server/api/common/service.h"
 #include "server/rpc/reply_account.h"
 
@@ -72,6 +78,21 @@ std::string GoErrorText(const absl::Status& status) {
   return fmt::format("rpc error: code = {} desc = {}", code, MessageOf(status));
 }
 
+// Returns the leases that `key` may be named after. The key of a candidate in the queue of a lock
+// or an election ends with a slash and its lease ID, which libraries write in hex or in decimal.
+std::vector<int64_t> LeasesNamedBy(std::string_view key) {
+  const size_t slash = key.rfind('/');
+  if (slash == std::string_view::npos) return {};
+  const char* const end = key.data() + key.size();
+  std::vector<int64_t> leases;
+  for (const int base : {16, 10}) {
+    int64_t lease = 0;
+    const std::from_chars_result parsed = std::from_chars(key.data() + slash + 1, end, lease, base);
+    if (parsed.ec == std::errc() && parsed.ptr == end) leases.push_back(lease);
+  }
+  return leases;
+}
+
 constexpr const char* kPath = "/etcdserverpb.Watch/Watch";
 
 // WatchResponse's fields.
@@ -90,8 +111,12 @@ class WatchCall : public StreamHandler, private kv::WatchSink {
   WatchCall(const ApiContext& context, CallRef call)
       : context_(context),
         call_(std::move(call)),
-        memory_(context.reply_budget, call_),
-        stream_(context.node->store().watches().NewStream(this)) {}
+        memory_(context.reply_budget, call_,
+                ResumesWatches(*call_) ? EvictionCost::kResumeWatch : EvictionCost::kLoseWatch),
+        stream_(context.node->store().watches().NewStream(this)) {
+    context.client_redirect->Track(call_,
+                                   [this, alive = alive_] { return *alive && PrepareMove(); });
+  }
 
   void OnMessage(std::string_view bytes) override {
     WatchRequest request;
@@ -120,6 +145,25 @@ class WatchCall : public StreamHandler, private kv::WatchSink {
   static constexpr size_t kPartBytes = 256 << 10;
   // The watcher that has waited for a grant may be gone.
   static constexpr Duration kGrantLifetime = Seconds(1);
+
+  // Returns true if the stream should move away from this cut-off member. A watch that would not
+  // resume is better off here, where it catches up when the leader is back.
+  bool PrepareMove() {
+    if (!ResumesWatches(*call_)) return WaitsInQueue();
+    // An idle watch would otherwise resume from its last event, which may be compacted.
+    stream_->RequestProgress();
+    return true;
+  }
+
+  // Returns true if the client watches the key of a candidate, as the next one in the queue does.
+  // If it renewed its lease elsewhere, it would get the lock without noticing, and block the queue.
+  bool WaitsInQueue() const {
+    const kv::Lessor& lessor = context_.node->store().lessor();
+    const auto may_exist = [&](int64_t lease) { return client_is_ahead_ || lessor.Exists(lease); };
+    return stream_->WatchesAny([&](const kv::KeyRange& range) {
+      return range.single_key && std::ranges::any_of(LeasesNamedBy(range.begin), may_exist);
+    });
+  }
 
   void Handle(WatchRequest& request, size_t bytes) {
     switch (request.request_union_case()) {
@@ -174,6 +218,8 @@ class WatchCall : public StreamHandler, private kv::WatchSink {
 
   void OnAllowed(const kv::WatchCreate& create) {
     WriteDown(create, absl::OkStatus());
+    const bool is_leaderless = context_.node->role().leader == raft::kNoNode;
+    client_is_ahead_ |= is_leaderless && create.start_revision > context_.node->store().revision();
     stream_->Create(create);
   }
 
@@ -207,13 +253,30 @@ class WatchCall : public StreamHandler, private kv::WatchSink {
     context_.audit_log->Write(SourceOf(*call_, kPath), &request, verdict, Duration::zero());
   }
 
+  // Returns true if the token is from a member that had no leader, and so is valid only there. The
+  // Go client would give up a rejected watch, but it authenticates again for a new stream.
+  bool NeedsNewToken(const absl::Status& verdict) const {
+    return verdict == kv::ErrInvalidAuthToken() && ResumesWatches(*call_) &&
+           Authentication::HasLocalToken(*call_);
+  }
+
+  // Returns an error after which the client resumes its watches, if it ever does.
+  absl::Status ResumableError(const absl::Status& cause) const {
+    const bool is_requested = cause == kv::ErrNoLeader() && call_->Metadata("hasleader") == "true";
+    if (!ResumesWatches(*call_) || is_requested) return cause;
+    return absl::UnavailableError(
+        fmt::format("conclave: cannot authorize the watch on this member: {}; authenticate and "
+                    "watch again",
+                    MessageOf(cause)));
+  }
+
   void OnJudged(const kv::WatchCreate& create, const absl::Status& verdict) {
     if (verdict.ok()) {
       OnAllowed(create);
-    } else if (IsRefusal(verdict)) {
+    } else if (IsRefusal(verdict) && !NeedsNewToken(verdict)) {
       Reject(create, verdict);
     } else {  // nobody could say: the client asks again elsewhere
-      return call_->Finish(verdict);
+      return call_->Finish(ResumableError(verdict));
     }
     judging_ = false;
     while (!judging_ && !waiting_.empty()) {
@@ -331,6 +394,7 @@ class WatchCall : public StreamHandler, private kv::WatchSink {
   bool progress_due_ = false;
   bool pair_begun_ = false;
   bool any_create_ = false;
+  bool client_is_ahead_ = false;  // it may know leases that this member has not received
   // Requests that arrived while judging_, before reading paused, with their sizes in bytes.
   std::deque<std::pair<WatchRequest, size_t>> waiting_;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
@@ -344,9 +408,10 @@ class WatchCall : public StreamHandler, private kv::WatchSink {
 
 void AddWatchService(DispatchTable& table, const ApiContext& context) {
   AddStream<WatchRequest>(table, kPath, context, [](const ApiContext& c, const CallRef& call) {
+    if (c.node->fenced() && !SEEDED_BUG(kFencedServes)) return call->Finish(ErrQuarantined(*call));
     call->SetHandler(std::make_unique<WatchCall>(c, call));
     c.node->WhenFenced(call, [watch = std::weak_ptr(call)] {
-      if (const CallRef open = watch.lock()) open->Finish(kv::ErrCorrupt());
+      if (const CallRef open = watch.lock()) open->Finish(ErrQuarantined(*open));
     });
   });
 }

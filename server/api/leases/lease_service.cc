@@ -7,7 +7,7 @@
 #include "base/probe.h"
 #include "kvstore/errors.h"
 #include "kvstore/validate.h"
-#include "server/api/common/leader_guard.h"
+#include "server/api/common/client_redirect.h"
 #include "server/api/common/service.h"
 #include "server/api/leases/lease_keeper.h"
 
@@ -248,7 +248,7 @@ void AddLeaseService(DispatchTable& table, const ApiContext& context) {
          std::string_view) { TimeToLive(c, call, request, *c.lease_keeper); });
   AddStream<LeaseKeepAliveRequest>(
       table, kKeepAlivePath, context, [](const ApiContext& c, const CallRef& call) {
-        c.leader_guard->Watch(call);  // it needs a leader, even if the client does not ask for one
+        c.client_redirect->Track(call);  // no lease can be renewed without a leader
         call->SetHandler(
             std::make_unique<SharedKeepAlive>(std::make_shared<KeepAliveCall>(c, call)));
       });

@@ -282,12 +282,12 @@ TEST(KeepAliveTest, AClientThatTakesNoAnswersIsNotAskedForMore) {
   EXPECT_EQ(call->sent().size(), 2000u);
 }
 
-TEST(KeepAliveTest, AStreamWithoutALeaderEndsAfterThreeElectionTimeouts) {
+TEST(KeepAliveTest, AStreamThatRequiresALeaderEndsAfterThreeElectionTimeouts) {
   TestApi api(3);
   const size_t alone = api.follower();
   api.cluster().Isolate(alone);
   api.Run(Seconds(5));
-  const auto call = api.Start(alone, kKeepAlive);
+  const auto call = api.Start(alone, kKeepAlive, {}, {{"hasleader", "true"}});
   KeepAlive(*call, 10);
   api.Run(Milliseconds(2800));
   EXPECT_FALSE(call->status().has_value());

@@ -27,7 +27,7 @@ kv::WatchCreate WatchForFirst(const std::string& name) {
 Observation::Observation(const ApiContext& context, CallRef call, std::string name)
     : context_(context),
       call_(std::move(call)),
-      memory_(context.reply_budget, call_),
+      memory_(context.reply_budget, call_, EvictionCost::kLoseWatch),
       name_(std::move(name)) {}
 
 Observation::~Observation() {

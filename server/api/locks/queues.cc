@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "kvstore/errors.h"
+#include "server/api/common/client_redirect.h"
 #include "server/api/locks/place_in_queue.h"
 
 namespace conclave::server {
@@ -37,6 +38,8 @@ void Queues::Stand(const ApiContext& context, const CallRef& call, QueueRequest 
                                      [this, number] { places_.erase(number); });
   places_.emplace(number, place);
   call->SetHandler(std::make_unique<Presence>(place));
+  // A cut-off member would never notice that it is this client's turn.
+  context.client_redirect->Track(call);
   place->Begin();
 }
 

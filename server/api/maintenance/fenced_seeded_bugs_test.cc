@@ -32,6 +32,7 @@ class FencedApi {
     api_.Put("key", "right");
     api_.Run(Milliseconds(50));  // until all have applied it
     watch_ = api_.Start(odd_, "/etcdserverpb.Watch/Watch");
+    go_watch_ = api_.Start(odd_, "/etcdserverpb.Watch/Watch", {}, {{"client-api-version", "3.7"}});
     lock_ = WaitForLock();
     SpoilValue(*api_.cluster().member(odd_).storage->engine, "key");
     api_.Put("key", "again");
@@ -43,6 +44,7 @@ class FencedApi {
   size_t odd() const { return odd_; }
   Node& node() { return api_.cluster().node(odd_); }
   const FakeCall& watch() const { return *watch_; }
+  const FakeCall& go_watch() const { return *go_watch_; }
   // Waits for "lock", with the key "lock/2".
   const FakeCall& lock() const { return *lock_; }
   // The answer that comes at once.
@@ -77,6 +79,7 @@ class FencedApi {
   TestApi api_{3};
   const size_t odd_;
   std::shared_ptr<FakeCall> watch_;
+  std::shared_ptr<FakeCall> go_watch_;
   std::shared_ptr<FakeCall> lock_;
 };
 
@@ -104,6 +107,15 @@ TEST(FencedMemberTest, RefusesWhatComesFromItsState) {
   EXPECT_EQ(fenced.AnswerTo(odd, "/etcdserverpb.Maintenance/Status"), absl::OkStatus());
   EXPECT_EQ(fenced.AnswerTo(odd, "/etcdserverpb.Maintenance/Alarm"), absl::OkStatus());
   EXPECT_EQ(fenced.AnswerTo(odd, "/conclavepb.Features/Get"), absl::OkStatus());
+}
+
+TEST(FencedMemberTest, LetsTheGoClientResumeItsWatchesElsewhere) {
+  FencedApi fenced;
+  EXPECT_TRUE(absl::IsUnavailable(fenced.go_watch().status().value()));
+  for (const char* path : {"/etcdserverpb.Watch/Watch", "/etcdserverpb.Auth/Authenticate"}) {
+    const auto call = fenced.api().Start(fenced.odd(), path, {}, {{"client-api-version", "3.7"}});
+    EXPECT_TRUE(absl::IsUnavailable(call->status().value())) << path;
+  }
 }
 
 TEST(FencedMemberTest, TheOthersServe) {
