@@ -302,7 +302,15 @@
   BUG(kFounderDoesNotListen, 257, "an empty founder serves before its cluster can dial it", "unit test: jepsen-style-tests/simulator/library/simulate_test.cc") \
   BUG(kEarlierDataIgnored, 258, "emptied founders keep serving after a peer reports their earlier data", "unit test: jepsen-style-tests/simulator/library/simulate_test.cc") \
   BUG(kAppliedIndexForgotten, 259, "a member that restarts alone shows only its last snapshot", "unit test: jepsen-style-tests/simulator/library/simulate_test.cc") \
-  BUG(kConfigEventsInParts, 260, "a reader applies the events of a revision before all have arrived", "config-rules")
+  BUG(kConfigEventsInParts, 260, "a reader applies the events of a revision before all have arrived", "config-rules") \
+  /* Repairs that do not end. */ \
+  BUG(kReplacedStoreStaysCorrupt, 270, "a member takes each new store for corrupt, and replaces it again", "repetition") \
+  BUG(kCorruptMemberKeepsPriority, 271, "leadership returns to a preferred member that must give it away", "unit test: jepsen-style-tests/simulator/runner/safeguards_test.cc") \
+  BUG(kSenderKeysNotChecked, 272, "a leader does not look for the returned key that a peer has found", "unit test: jepsen-style-tests/simulator/runner/safeguards_test.cc") \
+  BUG(kReplacementRepeatedAtOnce, 273, "a member keeps fetching a snapshot that has a returned key", "unit test: jepsen-style-tests/simulator/runner/safeguards_test.cc") \
+  BUG(kKeyCheckHeldByCompaction, 274, "a slow compaction delays the check of the keys twentyfold", "unit test: jepsen-style-tests/simulator/runner/safeguards_test.cc") \
+  /* Ranges of the latest revision. */ \
+  BUG(kLatestRangeCompacted, 275, "a range without a revision fails as compacted", "unit test: server/api/kv/range_seeded_bugs_test.cc")
 // clang-format on
 
 namespace conclave {

@@ -61,6 +61,7 @@ class PacedAnswer : public StreamHandler {
   // Sends the one response there is.
   void FinishWith(EncodedAnswer answer);
 
+  bool has_sent() const { return sent_ > 0; }
   const ApiContext& context() const { return context_; }
   const RangeReplyOptions& options() const { return context_.options->ranges; }
   Call& call() { return *call_; }

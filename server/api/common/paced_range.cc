@@ -54,6 +54,15 @@ void PacedRange::OnNoRoom() {
   Unpin();
 }
 
+bool PacedRange::IsRevisionUnknownToClient() const {
+  return request_.revision() <= 0 && !has_sent() && !SEEDED_BUG(kLatestRangeCompacted);
+}
+
+absl::Status PacedRange::CompactedError() const {
+  if (!IsRevisionUnknownToClient()) return kv::ErrCompacted();
+  return absl::UnavailableError("conclave: the store was replaced during the read; retry the read");
+}
+
 absl::Status PacedRange::Pin(bool needs_total) {
   if (progress_.revision == 0) {
     const absl::Status verdict = JudgeRequest(context(), call(), request_);
@@ -63,7 +72,7 @@ absl::Status PacedRange::Pin(bool needs_total) {
       context().node->store().ViewRange(request_, progress_, needs_total);
   if (!view.ok()) {
     if (progress_.met > 0) SIM_REACHED("api.range.compacted_amid");
-    return view.status();
+    return view.status() == kv::ErrCompacted() ? CompactedError() : view.status();
   }
   if (progress_.met > 0) SIM_REACHED("api.range.pinned_again");
   Hold(*std::move(view));
@@ -94,7 +103,7 @@ void PacedRange::CheckViewMemory() {
 bool PacedRange::KeepReadable() {
   if (progress_.revision < context().node->store().compact_revision()) {
     keeps_view_ = HasView();
-    if (!keeps_view_) call().Finish(kv::ErrCompacted());
+    if (!keeps_view_) call().Finish(CompactedError());
     return keeps_view_;
   }
   context().node->long_reads().WhenCompacted(alive(), [this, weak = std::weak_ptr(alive())] {
@@ -118,7 +127,7 @@ bool PacedRange::FindView(bool needs_total) {
   if (!call().open() || !CheckNotFenced(context(), call_ref())) return false;
   // One in which nothing was read yet stays: a range that is read at once never needs history.
   const bool is_old = context().node->lane()->Now() - pinned_at_ >= options().view_age_max;
-  if (is_old && progress_.met > 0 && !keeps_view_) Unpin();
+  if (is_old && progress_.met > 0 && !keeps_view_ && !IsRevisionUnknownToClient()) Unpin();
   if (HasView()) return true;
   const absl::Status status = Pin(needs_total);
   if (!status.ok()) call().Finish(status);

@@ -54,6 +54,11 @@ class PacedRange : public PacedAnswer {
 
  private:
   bool HasView() const { return held_ != nullptr && held_->view != nullptr; }
+  // Returns true if the client has neither named a revision nor received a part of one. A
+  // compaction is then no reason to fail.
+  bool IsRevisionUnknownToClient() const;
+  // Returns the error for a revision that was compacted while the range had no view.
+  absl::Status CompactedError() const;
   void MeasureAndStart(uint64_t bytes_max);
   absl::Status Pin(bool needs_total);
   void Hold(std::unique_ptr<kv::RangeView> view);

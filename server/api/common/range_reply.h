@@ -5,8 +5,9 @@
 // All pieces are of one revision. The view of the engine that gives them is held for a minute, or
 // until something was read in it, and not while there is no room for a piece; then reading goes on
 // in a new view, out of history, and fails with ErrCompacted if the revision has been compacted
-// meanwhile: but not amid a message, whose view is then held to the end. A client that takes
-// nothing for a minute is given up. Called by the KV service; on the raft lane.
+// meanwhile: but not amid a message, whose view is then held to the end. A range of the latest
+// revision keeps its view until its response begins. A client that takes nothing for a minute is
+// given up. Called by the KV service; on the raft lane.
 #pragma once
 
 #include <cstddef>

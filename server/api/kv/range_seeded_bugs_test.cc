@@ -103,5 +103,48 @@ TEST(RangeSeededBugsTest, BegunRangeNotKept) {
   EXPECT_EQ(ReadAcrossACompaction(), kv::ErrCompacted());
 }
 
+// Returns how a range ends whose view grows old, and whose revision is compacted, before its
+// response begins. With `releases_views` the member then drops its views, as for a snapshot.
+absl::Status ReadBeforeResponseBegins(bool names_revision, bool releases_views = false) {
+  ApiOptions options;
+  options.ranges.part_bytes = 500;
+  options.ranges.view_age_max = Duration::zero();
+  TestApi api(1, options);
+  api.PutMany(5'000, 50);
+  const int64_t revision = api.Put("last", "value");
+  RangeRequest request;
+  request.set_key("1");
+  request.set_range_end("2");
+  request.set_serializable(true);
+  request.set_revision(names_revision ? revision : 0);
+  request.set_min_create_revision(1);  // leaves the size of the response unknown
+  Node& node = api.member(0).node();
+  api.cluster().member(0).reads->set_after_task([&](size_t) {
+    if (releases_views && node.store().compact_revision() > 0) node.long_reads().ReleaseViews();
+  });
+  const auto call = api.Start(0, "/etcdserverpb.KV/Range", request.SerializeAsString());
+  etcdserverpb::PutRequest put;
+  put.set_key("last");
+  api.Start(0, "/etcdserverpb.KV/Put", put.SerializeAsString());
+  api.Compact(revision + 1);
+  api.Run(Seconds(20));
+  api.cluster().member(0).reads->set_after_task(nullptr);
+  if (call->status() == absl::OkStatus()) {
+    const auto response = call->TakeSent<etcdserverpb::RangeResponse>()[0];
+    EXPECT_EQ(response.header().revision(), revision);
+    EXPECT_EQ(response.kvs_size(), 5'000);
+  }
+  return call->status().value_or(absl::UnknownError("it goes on"));
+}
+
+TEST(RangeSeededBugsTest, ARangeWithoutARevisionNeverFailsAsCompacted) {
+  EXPECT_EQ(ReadBeforeResponseBegins(/*names_revision=*/false), absl::OkStatus());
+  EXPECT_EQ(ReadBeforeResponseBegins(/*names_revision=*/false, /*releases_views=*/true).code(),
+            absl::StatusCode::kUnavailable);
+  EXPECT_EQ(ReadBeforeResponseBegins(/*names_revision=*/true), kv::ErrCompacted());
+  const WithSeededBug bug(SeededBug::kLatestRangeCompacted);
+  EXPECT_EQ(ReadBeforeResponseBegins(/*names_revision=*/false), kv::ErrCompacted());
+}
+
 }  // namespace
 }  // namespace conclave::server
