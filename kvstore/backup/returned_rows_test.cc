@@ -82,6 +82,21 @@ TEST_F(ReturnedRowsTest, AHealthyStorePassesWhileItChangesBetweenTheSteps) {
   }
 }
 
+TEST_F(ReturnedRowsTest, TheCheckOfOldEventsEndsAlthoughEachPassIsAbandoned) {
+  PutKeys(100);
+  ASSERT_TRUE(store_.Compact(store_->revision()).ok());
+  KeyCheck check;
+  const auto step = [&] { return check.Step(store_->ViewAll(), 16 << 10); };
+  int steps_before_old_events = 0;
+  while (!step().awaits_removal) ASSERT_LT(++steps_before_old_events, 1000);
+  store_.CompactFully();
+  for (int passes = 1; !step().pass_complete; ++passes) {
+    ASSERT_LT(passes, 1000);
+    check.Restart();
+    for (int i = 0; i < steps_before_old_events; ++i) step();
+  }
+}
+
 TEST_F(ReturnedRowsTest, AKeyIsFoundAlsoAfterItsBucketHasOverflowed) {
   ReturnKey(/*compacted=*/false);
   ExpectContradiction("totals");

@@ -7,6 +7,7 @@
 #include <memory>
 #include <optional>
 #include <string_view>
+#include <utility>
 
 #include "base/seeded_bug.h"
 #include "kvstore/engine/corruption_guard.h"
@@ -34,7 +35,10 @@ class CheckStep {
   // Checks the rows of a phase, and returns the row at which to continue, if any.
   std::optional<std::string> Run(char phase, const std::string& from, uint64_t bytes) {
     // Dead events are normal until their removal has finished.
-    if (phase == kHistoryPrefix && view_.removed_revision != view_.compact_revision) return from;
+    if (phase == kHistoryPrefix && view_.removed_revision != view_.compact_revision) {
+      result_.awaits_removal = true;
+      return from;
+    }
     const std::string end =
         phase == kHistoryPrefix
             ? HistoryKey({std::clamp<int64_t>(view_.compact_revision, 0, began_at_), 0})
@@ -130,11 +134,21 @@ KeyCheck::Result KeyCheck::Step(const StoreView& view, uint64_t bytes) {
   if (!result.contradiction.empty()) return result;
   next_ = next.value_or("");
   result.totals_checked = !next && kPhases[phase_] == kCountPrefix;
-  if (next || (++phase_ < kPhases.size() && !skipped_)) return result;
+  if (next) return result;
+  if (++phase_ < kPhases.size() && !skipped_) {
+    if (kPhases[phase_] == kHistoryPrefix) next_ = next_old_event_;
+    return result;
+  }
   result.pass_ended = true;
   result.pass_complete = !skipped_;
   *this = {};
   return result;
+}
+
+void KeyCheck::Restart() {
+  std::string next_old_event = kPhases[phase_] == kHistoryPrefix ? next_ : next_old_event_;
+  *this = {};
+  next_old_event_ = std::move(next_old_event);
 }
 
 }  // namespace conclave::kv

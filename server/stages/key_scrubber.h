@@ -22,9 +22,14 @@ class KeyScrubber {
   KeyScrubber(const KeyScrubber&) = delete;
   KeyScrubber& operator=(const KeyScrubber&) = delete;
 
+  // Begins a new pass now, and checks its totals at the full rate. Does nothing after a
+  // contradiction.
+  void Restart();
+
  private:
   void Schedule(Duration pause);
   void Step();
+  void ScheduleAfter(const kv::KeyCheck::Result& result);
 
   Executor* const main_;
   MemberStorage* const storage_;
@@ -34,6 +39,8 @@ class KeyScrubber {
   kv::KeyCheck check_;
   ScrubPace pace_;
   bool totals_checked_ = false;
+  bool restarts_ = false;  // with the next step
+  Duration waited_{};      // for the present compaction
   TimerId timer_ = 0;
 };
 

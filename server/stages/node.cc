@@ -63,6 +63,11 @@ CatchUpOptions CatchUpOptionsOf(const NodeOptions& options, const kv::Store& sto
   return catch_up;
 }
 
+// Returns true if the member would transfer leadership away, so its priority must not attract it.
+bool IsUnfitToLead(const SpaceWatch& space, const RepairStage& repair) {
+  return space.low() || (repair.corrupt() && !SEEDED_BUG(kCorruptMemberKeepsPriority));
+}
+
 }  // namespace
 
 Node::Node(const NodeOptions& options, const Executors& executors, Clock* clock,
@@ -118,7 +123,7 @@ Node::Node(const NodeOptions& options, const Executors& executors, Clock* clock,
              options.space.directories.empty() ? nullptr : storage->file_system, &store(),
              &proposer_,
              [this](SpaceNews news) {
-               transport_.WithholdPriority(space_.low());
+               transport_.WithholdPriority(IsUnfitToLead(space_, *repair_));
                observers_.Notify(&NodeObserver::OnSpaceNews, news);
              }),
       integrity_(IntegrityOptionsOf(options, storage->recovered.state_lost), lane_, peers, &store(),
@@ -153,6 +158,7 @@ Node::Node(const NodeOptions& options, const Executors& executors, Clock* clock,
       .integrity = &integrity_,
       .set_replacing = [this](bool replacing) { SetReplacing(replacing); },
       .transfer_leadership = [this](raft::NodeId to) { replica_.Transfer(to); },
+      .corrupt_changed = [this] { transport_.WithholdPriority(IsUnfitToLead(space_, *repair_)); },
       .log =
           [this](std::string_view line) { observers_.Notify(&NodeObserver::OnCorruption, line); }});
   store().lessor().CountKeys();

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "base/probe.h"
+#include "base/seeded_bug.h"
 #include "kvstore/engine/scrubber.h"
 #include "kvstore/errors.h"
 #include "server/proto/peer.pb.h"
@@ -17,6 +18,7 @@ namespace {
 
 constexpr Duration kRepairInterval = Seconds(1);
 constexpr int kFailedRepairsMax = 3;
+constexpr int kDelayDoublingsMax = 10;
 
 // A table block has fewer values than this.
 constexpr int kCopiesMax = 1024;
@@ -41,7 +43,7 @@ RepairStage::RepairStage(Parts parts)
       main_(parts_.executors.main),
       values_(std::make_shared<PeerValues>(main_, parts_.peers,
                                            [this](std::string_view line) {
-                                             corrupt_ = OwnCondition().corrupt;
+                                             UpdateCorrupt();
                                              parts_.log(line);
                                            })),
       background_(main_, {parts_.executors.background}, &parts_.storage->engine),
@@ -83,7 +85,10 @@ void RepairStage::OnInstalled(kv::Engine& old) {
   }
   if (!contradiction_.empty()) {
     ++earlier_.repaired;
-    earlier_.last_repair = std::exchange(contradiction_, {});
+    earlier_.last_repair = contradiction_;
+    if (!SEEDED_BUG(kReplacedStoreStaysCorrupt)) contradiction_.clear();
+    const raft::Term term = parts_.role->term;
+    if (!replacement_ || replacement_->term != term) replacement_ = Replacement{.term = term};
   }
   key_passes_ = 0;
   replacing_ = false;
@@ -147,12 +152,18 @@ StoreCondition RepairStage::OwnCondition() const {
               !parts_.integrity->fenced() && std::ranges::all_of(report.unrepaired, is_readable)};
 }
 
+void RepairStage::UpdateCorrupt() {
+  const bool corrupt = OwnCondition().corrupt;
+  if (std::exchange(corrupt_, corrupt) != corrupt) parts_.corrupt_changed();
+}
+
 // A quarantined member responds too, because the caller verifies each copy.
 void RepairStage::Answer(std::string_view request, PeerCalls::Answer answer) {
   peerpb::ValuesRequest parsed;
   if (!parsed.ParseFromString(std::string(request)) || parsed.ids_size() > kCopiesMax) {
     return answer(absl::InvalidArgumentError("invalid ValuesRequest"));
   }
+  if (parsed.ids().empty()) OnAskedForStore();
   const auto response = std::make_shared<peerpb::ValuesResponse>();
   const StoreCondition condition = OwnCondition();
   response->set_corrupt(condition.corrupt);
@@ -168,6 +179,17 @@ void RepairStage::Answer(std::string_view request, PeerCalls::Answer answer) {
   peer_reads_->Run(
       [scrubber, parsed, response] { ReadCopies(*scrubber, parsed, *response); },
       [response, answer = std::move(answer)]() mutable { answer(response->SerializeAsString()); });
+}
+
+// The peer may be about to copy this store, which may have the same returned key as its own. It
+// asks every second, so only the first request after a pause starts a check.
+void RepairStage::OnAskedForStore() {
+  const Instant now = main_->Now();
+  const std::optional<Instant> before = std::exchange(asked_for_store_at_, now);
+  if (!key_scrubber_ || (before && now - *before < parts_.scrub_pause)) return;
+  if (SEEDED_BUG(kSenderKeysNotChecked)) return;
+  SIM_REACHED("stages.repair.keys_checked_for_peer");
+  key_scrubber_->Restart();
 }
 
 // ---- Scrubbing. ----
@@ -202,7 +224,10 @@ void RepairStage::OnKeysChecked(const kv::KeyCheck::Result& result) {
     parts_.log("repaired corrupt data: " + earlier_.last_repair);
   }
   if (result.totals_checked) parts_.integrity->SetUnchecked(false);
-  if (result.pass_complete) ++key_passes_;
+  if (result.pass_complete) {
+    ++key_passes_;
+    replacement_.reset();
+  }
   if (result.contradiction.empty()) return;
   contradiction_ = fmt::format("{}{}", kv::kKeysCorruptionPrefix, result.contradiction);
   parts_.log(fmt::format(
@@ -212,7 +237,23 @@ void RepairStage::OnKeysChecked(const kv::KeyCheck::Result& result) {
       contradiction_));
   key_passes_ = 0;
   parts_.integrity->SetInconsistent();
+  DelayNextReplacement();
   AskForReplacement();
+}
+
+// If the contradiction came with a snapshot, the same leader would send it again. A leader of an
+// earlier release never finds it in its own store.
+void RepairStage::DelayNextReplacement() {
+  if (!replacement_ || replacement_->term != parts_.role->term) return;
+  if (SEEDED_BUG(kReplacementRepeatedAtOnce)) return;
+  SIM_REACHED("stages.repair.replacement_delayed");
+  const int doublings = std::min(++replacement_->failures, kDelayDoublingsMax);
+  const Duration delay = parts_.scrub_pause * (1 << doublings);
+  replacement_->next_after = main_->Now() + delay;
+  parts_.log(fmt::format(
+      "the leader's snapshot had corrupt data too; waiting {:.0f} s, or for another leader, before "
+      "fetching the next",
+      ToSeconds(delay)));
 }
 
 // ---- Corruption that remains. ----
@@ -221,7 +262,7 @@ void RepairStage::Tick() {
   tick_timer_ = main_->RunAt(main_->Now() + kRepairInterval, [this] { Tick(); });
   UpdateCluster();
   RemoveDamagedStore();
-  corrupt_ = OwnCondition().corrupt;
+  UpdateCorrupt();
   // A quarantined member does not campaign, so the others may need it to elect a leader.
   if (!corrupt_ || parts_.role->leader == raft::kNoNode) SetReplacing(false);
   if (!corrupt_) failed_repairs_ = 0;
@@ -235,6 +276,8 @@ void RepairStage::Tick() {
 
 // Snapshots come from the leader, so a leader first looks for a successor.
 void RepairStage::AskForReplacement() {
+  const bool same_leader = replacement_ && replacement_->term == parts_.role->term;
+  if (same_leader && main_->Now() < replacement_->next_after) return;
   raft::NodeId peer = parts_.role->leader;
   if (peer == parts_.member) {
     const std::vector<raft::NodeId> voters = OtherVoters();

@@ -42,6 +42,7 @@ class RepairStage {
     IntegrityStage* integrity;
     std::function<void(bool)> set_replacing;  // see Node::SetReplacing
     std::function<void(raft::NodeId)> transfer_leadership;
+    std::function<void()> corrupt_changed;  // see corrupt()
     std::function<void(std::string_view line)> log;
   };
 
@@ -58,17 +59,27 @@ class RepairStage {
   void AddTo(NodeStats& stats) const;
 
  private:
+  // The latest replacement of a store whose keys contradicted each other.
+  struct Replacement {
+    raft::Term term;       // whose leader sent the snapshot
+    int failures = 0;      // snapshots of this term that had a contradiction too
+    Instant next_after{};  // this leader is not asked again earlier
+  };
+
   void AttachEngine();
   std::vector<raft::NodeId> OtherVoters() const;
   void UpdateCluster();
   kv::RepairReport Report() const;
   StoreCondition OwnCondition() const;
+  void UpdateCorrupt();
   void Answer(std::string_view request, PeerCalls::Answer answer);
+  void OnAskedForStore();
 
   void ScheduleStep(Duration pause);
   void Step();
   void OnStep(bool pass_ended);
   void OnKeysChecked(const kv::KeyCheck::Result& result);
+  void DelayNextReplacement();
 
   // Runs once a second.
   void Tick();
@@ -90,8 +101,10 @@ class RepairStage {
   ScrubPace pace_;
 
   std::optional<KeyScrubber> key_scrubber_;
-  uint64_t key_passes_ = 0;    // over the present store
-  std::string contradiction_;  // among the stored keys; only a new store ends it
+  uint64_t key_passes_ = 0;                 // over the present store
+  std::string contradiction_;               // among the stored keys; only a new store ends it
+  std::optional<Replacement> replacement_;  // until the new store has passed the check
+  std::optional<Instant> asked_for_store_at_;
 
   TimerId tick_timer_ = 0;
   bool corrupt_ = false;
