@@ -115,7 +115,7 @@ class ConfigWorkload : public Workload {
   // They keep the service, whose clients they wait for.
   Co<void> Serve(std::shared_ptr<Service> service, Session& session);
   Co<void> Open(std::shared_ptr<Service> service, Session& session);
-  // All members that it knows may have been replaced since.
+  // All members that it knows may have been replaced since. A removed member may still run.
   bool CanReachAnybody(const Service& service);
   std::unique_ptr<LibraryProcess> NewProcess(Session& session, FileSystem* disk) {
     return new_process_({.random = Random(session.random().Next()), .disk = disk});
@@ -141,10 +141,9 @@ class ConfigWorkload : public Workload {
 // ---- Services. ----
 
 bool ConfigWorkload::CanReachAnybody(const Service& service) {
-  for (size_t i = 0; i < service.members; ++i) {
-    if (site().IsUp(i)) return true;
-  }
-  return false;
+  return std::ranges::any_of(site().Serving(), [&](size_t position) {
+    return position < service.members && site().IsUp(position);
+  });
 }
 
 Co<void> ConfigWorkload::Open(std::shared_ptr<Service> service, Session& session) {

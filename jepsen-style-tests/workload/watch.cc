@@ -32,8 +32,9 @@ constexpr size_t kWatchersMax = 3;  // of one client
 constexpr Duration kStepMax = Milliseconds(400);
 // A stream that does not confirm a watcher for so long is given up.
 constexpr Duration kCreationMax = Seconds(10);
-// In a healthy cluster every watcher catches up within this time.
-constexpr Duration kCatchUpMax = Seconds(30);
+// In a healthy cluster, a client that is behind gets further within this time. Catching up may take
+// much longer, because a small flow control window passes one response for each round trip.
+constexpr Duration kStandstillMax = Seconds(30);
 
 // What a user sees as one watch, and what has come of it so far.
 struct Watcher {
@@ -328,9 +329,19 @@ bool Watch::MarkSynced(WatchClient& client, int64_t revision) {
   return all;
 }
 
+// Returns how many revisions up to `revision` the client's watchers still lack, in all.
+int64_t Backlog(const WatchClient& client, int64_t revision) {
+  int64_t backlog = 0;
+  for (const Watcher& watcher : client.watchers) {
+    backlog += std::max<int64_t>(0, revision + 1 - checker::NextRevision(watcher.attempt()));
+  }
+  return backlog;
+}
+
 Co<void> Watch::CatchUp(WatchClient& client, int64_t revision) {
-  const int64_t give_up_ns = site().NowNs() + kCatchUpMax.count();
-  while (site().NowNs() < give_up_ns) {
+  int64_t least_backlog = Backlog(client, revision);
+  int64_t advanced_ns = site().NowNs();
+  while (site().NowNs() < advanced_ns + kStandstillMax.count()) {
     if (IsBroken(client)) Reopen(client);
     client.stream->SetReading(true);
     if (MarkSynced(client, revision)) co_return;
@@ -339,6 +350,9 @@ Co<void> Watch::CatchUp(WatchClient& client, int64_t revision) {
     }
     client.stream->RequestProgress();
     co_await client.session->Sleep(Milliseconds(150));
+    const int64_t backlog = Backlog(client, revision);
+    if (backlog < least_backlog) advanced_ns = site().NowNs();
+    least_backlog = std::min(least_backlog, backlog);
   }
   never_caught_up_ =
       fmt::format("client {} at m{}, with {} watchers, with revision {}", client.session->client(),

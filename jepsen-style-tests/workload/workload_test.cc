@@ -22,13 +22,15 @@ using Workloads = std::vector<std::unique_ptr<Workload>>;
 // Leads workloads through their life in a healthy cluster.
 class Life {
  public:
-  explicit Life(uint64_t seed)
-      : test_(seed), session_(&test_.world(), &test_.history(), PatientSession(), Random(seed)) {
+  explicit Life(uint64_t seed, const WorldOptions& options = {})
+      : test_(seed, options),
+        session_(&test_.world(), &test_.history(), PatientSession(), Random(seed)) {
     EXPECT_TRUE(test_.RunUntilLed());
     leaders_.Begin();
   }
 
   TestWorld& test() { return test_; }
+  Session& session() { return session_; }
 
   void Load(const Workloads& workloads, Duration at_least) {
     for (const auto& workload : workloads) workload->Start();
@@ -154,6 +156,95 @@ TEST(WorkloadsTest, WatchersLeaveAMemberThatIsDownForGood) {
     life.Load(workloads, Seconds(15));
     ExpectPass(life.Judge(workloads));
   }
+}
+
+// Watchers that get one revision for each round trip, and are far behind when the load ends.
+class SlowWatchersTest : public testing::Test {
+ protected:
+  static WorldOptions NarrowWindows() {
+    WorldOptions options;
+    options.network.delay_min = options.network.delay_max = Milliseconds(20);
+    options.member.call_window_bytes = 64;
+    options.member.store.watch.catch_up_revisions_max = 1;
+    options.member.store.watch.response_bytes_max = 200;
+    return options;
+  }
+
+  void SetUp() override {
+    workloads_.push_back(MakeWatch(&world(), &life_.test().history(), Random(1)));
+    workloads_[0]->SetPace({.clients = 12, .rest = [](const Session&) { return Milliseconds(1); }});
+    workloads_[0]->Start();
+    life_.test().Run(Seconds(90));
+    workloads_[0]->StopLoad();
+    ASSERT_TRUE(life_.test().RunUntil([this] { return workloads_[0]->idle(); }, Seconds(60)));
+  }
+
+  World& world() { return life_.test().world(); }
+  checker::Report CatchUp() {
+    EXPECT_TRUE(
+        life_.test().RunUntilDone(workloads_[0]->FinalReads(life_.session()), Seconds(1200)));
+    return workloads_[0]->Check().back();
+  }
+
+  Life life_{1, NarrowWindows()};
+  Workloads workloads_;
+};
+
+// At most three clients catch up in turn, so at least one needs more than 30 s.
+TEST_F(SlowWatchersTest, MayTakeLongWhileTheyAdvance) {
+  const Instant began = world().scheduler().Now();
+  ExpectPass({CatchUp()});
+  EXPECT_GT(world().scheduler().Now() - began, Seconds(100));
+}
+
+TEST_F(SlowWatchersTest, FailIfTheyStandStill) {
+  world().scheduler().After(Seconds(5), [this] {
+    for (const size_t position : world().Members())
+      world().EndMember(position, EndOfProcess::kKill);
+  });
+  EXPECT_EQ(CatchUp().anomaly, "watch-never-caught-up");
+}
+
+// Replaces the only voter by two others, and then changes the configuration document. The old voter
+// is cut off, so it keeps running without knowing of its removal.
+Co<void> ReplaceFirstMember(World& world, Session& session) {
+  for (const size_t position : {1, 2}) {
+    do {
+      co_await session.Sleep(Seconds(10));
+      const auto added =
+          co_await session.MemberAdd(fmt::format("http://new{}:2380", position), false);
+      if (added.ok())
+        world.StartMember(world.AddMachine(raft::NodeId(added.response.member().id())));
+    } while (world.size() <= position);
+  }
+  while (world.Voters().size() < 3) co_await session.Sleep(Seconds(1));
+  co_await session.Sleep(Seconds(10));
+  for (const size_t position : {1, 2}) {
+    world.CutLink(0, position);
+    world.CutLink(position, 0);
+  }
+  while (world.Serves(0)) {
+    co_await session.Sleep(Seconds(10));
+    session.GoTo(1);
+    co_await session.MemberRemove(1);
+  }
+  session.GoTo(1);
+  const auto put = co_await session.Put("config/shop", R"({"n": 7})");
+  EXPECT_TRUE(put.ok());
+}
+
+TEST(WorkloadsTest, AReaderThatKnowsOnlyARemovedMemberIsNotLate) {
+  Life life(1, {.voters = 1});
+  World& world = life.test().world();
+  const auto entry = std::ranges::find_if(
+      AllWorkloads(), [](const WorkloadEntry& each) { return each.name == std::string("config"); });
+  Workloads workloads;
+  workloads.push_back(entry->make(&world, &life.test().history(), Random(1)));
+  life.Load(workloads, Seconds(20));
+  ASSERT_TRUE(life.test().RunUntilDone(ReplaceFirstMember(world, life.session()), Seconds(200)));
+  ASSERT_TRUE(life.test().RunUntilDone(workloads[0]->FinalReads(life.session()), Seconds(120)));
+  EXPECT_TRUE(world.IsUp(0));
+  ExpectPass(workloads[0]->Check());
 }
 
 // The revision oracle declares a run with too few reads invalid.
