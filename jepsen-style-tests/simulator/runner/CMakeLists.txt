@@ -1,7 +1,7 @@
 # The simulator: swarm options, nemesis, the life of a run, and the program.
 conclave_library(conclave_sim_runner SIMULATION
   SOURCES jobs.cc mutants.cc nemesis.cc result_json.cc run.cc swarm.cc swarm_options.cc divergence.cc replicas.cc bit_rot.cc
-  APART space.cc healthy_run.cc
+  APART space.cc repetition.cc healthy_run.cc
   DEPS conclave_sim_world conclave_workload fmt::fmt nlohmann_json::nlohmann_json)
 
 include(tests.cmake)
@@ -27,5 +27,5 @@ conclave_add_test(sim_canary LABELS sim load covered COMMAND ${kill_mutants} --s
   --mutant replica-skips-read-index --mutant replica-raises-no-space --mutant minority-raises-no-space
   --mutant stall-of-all-disks-deposes --mutant stall-of-all-disks-exits --mutant takeover-without-trial --mutant large-message-is-silence
   --mutant bad-links-endured --mutant early-campaign-deposes --mutant hung-disk-endured)
-conclave_add_test(sim_fresh LABELS sim load full COMMAND ${simulate} --fresh --seeds 300)
+conclave_add_test(sim_fresh LABELS sim load full slow COMMAND ${simulate} --fresh --seeds 3000)
 conclave_add_test(sim_mutants LABELS sim load full slow COMMAND ${kill_mutants})

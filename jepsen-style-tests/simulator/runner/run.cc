@@ -15,6 +15,7 @@
 #include "jepsen-style-tests/simulator/runner/divergence.h"
 #include "jepsen-style-tests/simulator/runner/healthy_run.h"
 #include "jepsen-style-tests/simulator/runner/nemesis.h"
+#include "jepsen-style-tests/simulator/runner/repetition.h"
 #include "jepsen-style-tests/simulator/runner/replicas.h"
 #include "jepsen-style-tests/simulator/runner/space.h"
 #include "jepsen-style-tests/simulator/runner/swarm_options.h"
@@ -31,8 +32,11 @@ namespace {
 constexpr Duration kIdleMax = Seconds(120);
 constexpr Duration kEnoughMax = Seconds(120);
 constexpr Duration kFinalReadsMax = Seconds(120);
+// Watchers fail by themselves if they stand still, but their backlog may be large.
+constexpr Duration kFinalWatchesMax = Seconds(1200);
 constexpr Duration kConvergeMax = Seconds(60);
 constexpr Duration kDrillMax = Seconds(120);
+constexpr Duration kRestMax = Seconds(600);
 constexpr Duration kSettleMax = Seconds(20);  // then it is nothing wrong: a change may be late
 // More events than any sane run: something goes round in circles.
 constexpr uint64_t kEventsMax = 20'000'000;
@@ -47,6 +51,7 @@ class Run {
         world_(swarm_.world, random_.Stream("world"), &trace_),
         nemesis_(&world_, swarm_.nemesis, random_.Stream("nemesis")),
         leaders_(&world_),
+        repetition_(&world_),
         session_(&world_, &history_, PatientSession(), random_.Stream("final")) {
     MakeWorkloads(options.workloads);
     result_.seed = seed;
@@ -86,8 +91,12 @@ class Run {
   // All phases, one after the other; ends early when something is wrong.
   void Live() {
     if (!Faults() || !HealedCore() || !Calm()) return;
-    if (!FullDisk() || !FullReplica() || !FullStore() || !WrongState() || !BitRot()) return;
-    if (!FinalReads() || !PreferredLeads()) return;
+    for (const auto drill :
+         {&Run::FullDisk, &Run::FullReplica, &Run::FullStore, &Run::WrongState, &Run::BitRot}) {
+      CountRepetitions(/*under_load=*/drill == &Run::FullStore);
+      if (!(this->*drill)()) return;
+    }
+    if (!ComesToRest() || !FinalReads() || !PreferredLeads()) return;
     leaders_.End();
     facts_.healthy = leaders_.intervals();
     if (!DeafMemberDisturbsNobody()) return;
@@ -129,13 +138,13 @@ class Run {
       return false;
     }
     world_.Note("the core serves");
-    return Sound() && SteadyCore();
+    return Sound() && SteadyCore(members);
   }
 
   // Where nothing disturbs the core, nothing may unseat its leader: neither members outside that
   // hear nobody (pre-vote), nor its own followers, nor who was removed and does not know. Changes
   // of membership that are still on their way may: the leader itself may have to go.
-  bool SteadyCore() {
+  bool SteadyCore(const std::vector<size_t>& core) {
     const bool disturbed = std::any_of(
         workloads_.begin(), workloads_.end(),
         [](const auto& workload) { return workload->disturbs() && !workload->changes_members(); });
@@ -143,13 +152,24 @@ class Run {
     const bool unequal = !swarm_.world.leader_priorities.empty();
     if (disturbed || unequal || !IsPlacid()) return true;
     if (!RunUntil([&] { return world_.MembersSettled(); }, kSettleMax)) return Sound();
-    if (!NothingOnItsWay()) return false;
+    if (!AwaitFreedSpace(core) || !NothingOnItsWay()) return false;
     Member* const leader = world_.leader();
     if (leader == nullptr) {
       world_.Report("liveness: an undisturbed core has no leader");
       return false;
     }
     return LeadsOn(*leader);
+  }
+
+  // A member whose disk was full needs up to 5 s to get its WAL's reserve back. Until then it
+  // avoids leadership.
+  bool AwaitFreedSpace(const std::vector<size_t>& positions) {
+    const auto is_short = [this](size_t position) {
+      Member& member = world_.member(position);
+      return member.running() && member.node().space().low();
+    };
+    RunUntil([&] { return std::ranges::none_of(positions, is_short); }, kSettleMax);
+    return Sound();
   }
 
   // Of what was before, and may unseat a leader still: messages, and words of lost connections.
@@ -259,6 +279,7 @@ class Run {
   // In a healthy cluster leadership comes to those that the operators prefer.
   bool PreferredLeads() {
     if (swarm_.world.leader_priorities.empty() || !IsPlacid()) return true;
+    if (!AwaitFreedSpace(world_.Members())) return false;
     const auto leads = [&] {
       Member* const leader = world_.leader();
       return leader != nullptr && PriorityOf(*leader) == MostPreferred();
@@ -272,16 +293,44 @@ class Run {
   // Messages and syncs take a small part of an election timeout.
   bool IsPlacid() const {
     const Duration election = swarm_.world.member.node.core.election_timeout;
-    const NetworkOptions& network = swarm_.world.network;
     const DiskOptions& disk = swarm_.world.member.disk;
-    return network.loss_permille <= 5 && 20 * network.delay_max < election &&
-           20 * disk.sync_max < election && (disk.slow_one_in == 0 || 4 * disk.slow_max < election);
+    return IsUsuallyFast() && swarm_.world.network.loss_permille <= 5 &&
+           (disk.slow_one_in == 0 || 4 * disk.slow_max < election);
+  }
+
+  // The same, apart from the lost messages and slow syncs that healing ends.
+  bool IsUsuallyFast() const {
+    const Duration election = swarm_.world.member.node.core.election_timeout;
+    return 20 * swarm_.world.network.delay_max < election &&
+           20 * swarm_.world.member.disk.sync_max < election;
   }
 
   // Elections, reconnections and what was queued meanwhile; never more than this.
   Duration ProgressMax() const {
     return Seconds(30) + 40 * swarm_.world.member.node.core.election_timeout +
            4 * swarm_.world.connection_timeout;
+  }
+
+  // An election timeout of a few round trips may depose a leader at any time. Under load, a slow
+  // follower may fall behind a tiny log again and again.
+  void CountRepetitions(bool under_load) {
+    using enum RepetitionCheck::Action;
+    std::set<RepetitionCheck::Action> excused;
+    if (!IsUsuallyFast()) excused = {kElection, kTransfer};
+    if (under_load) excused.insert(kSnapshot);
+    repetition_.Begin(std::move(excused));
+  }
+
+  // Without load, no automatic action has an excuse.
+  bool ComesToRest() {
+    repetition_.Begin({});
+    if (!RunUntil([this] { return repetition_.IsAtRest(); }, kRestMax)) {
+      if (Sound()) world_.Report("repetition: no rest: automatic actions never end");
+      return false;
+    }
+    repetition_.End();  // the final reads move the leader on purpose
+    world_.Note("the cluster is at rest");
+    return Sound();
   }
 
   bool Calm() {
@@ -295,6 +344,7 @@ class Run {
              std::all_of(workloads_.begin(), workloads_.end(),
                          [](const auto& workload) { return workload->Enough(); });
     };
+    CountRepetitions(/*under_load=*/true);
     RunFor(Seconds(3));  // what piled up is dealt with
     leaders_.Begin();
     RunUntil(enough, kEnoughMax);  // or some verdict is invalid
@@ -389,7 +439,8 @@ class Run {
 
   bool FinalReads() {
     for (const auto& workload : workloads_) {
-      if (!RunToEnd(workload->FinalReads(session_), workload->name())) return false;
+      const Duration most = workload->name() == "watch" ? kFinalWatchesMax : kFinalReadsMax;
+      if (!RunToEnd(workload->FinalReads(session_), workload->name(), most)) return false;
     }
     // A member that lags behind answers a linearizable read all the same.
     return ReadAll(/*serializable=*/false) && Converged() && ReadAll(/*serializable=*/true);
@@ -415,9 +466,9 @@ class Run {
                     "final states");
   }
 
-  bool RunToEnd(Co<void> reads, const std::string& whose) {
+  bool RunToEnd(Co<void> reads, const std::string& whose, Duration most = kFinalReadsMax) {
     reads.Start();
-    if (RunUntil([&] { return reads.done(); }, kFinalReadsMax)) return Sound();
+    if (RunUntil([&] { return reads.done(); }, most)) return Sound();
     if (Sound()) {
       world_.Report(fmt::format("liveness: the final reads of {} never end", whose));
     }
@@ -441,6 +492,7 @@ class Run {
       for (uint64_t i = 0; i < kEventsPerLook; ++i) {
         if (!scheduler.RunNext(end)) return condition();
       }
+      repetition_.Sample();
       if (!Sound()) return false;
       if (scheduler.events_run() > kEventsMax) {
         world_.Report("liveness: events without end");
@@ -494,6 +546,7 @@ class Run {
   World world_;
   Nemesis nemesis_;
   LeaderWatch leaders_;
+  RepetitionCheck repetition_;
   Session session_;
   std::unique_ptr<AlarmLifter> lifter_;
   std::vector<std::unique_ptr<Workload>> workloads_;

@@ -131,6 +131,21 @@ class DirectedRunTest : public testing::Test {
   // Runs all phases, expects the verdict PASS, and returns the trace.
   std::vector<std::string> RunToPass(std::vector<std::string> workloads = {"register"}) {
     std::vector<std::string> lines;
+    const RunResult result = RunAllPhases(std::move(workloads), lines);
+    EXPECT_EQ(result.verdict, checker::Verdict::kPass) << result.explanation;
+    return lines;
+  }
+
+  // Runs all phases, and returns the name of the first failure, if any.
+  std::string RunToFailure() {
+    std::vector<std::string> lines;
+    return RunAllPhases({"register"}, lines).failed_by;
+  }
+
+  SwarmOptions swarm_;
+
+ private:
+  RunResult RunAllPhases(std::vector<std::string> workloads, std::vector<std::string>& lines) {
     World* world = nullptr;
     const auto print = [&](std::string_view line) {
       lines.emplace_back(line);
@@ -138,17 +153,12 @@ class DirectedRunTest : public testing::Test {
         if (line.find(words) != std::string_view::npos) action(*world);
       }
     };
-    const RunResult result = RunSeed(kSeed, {.print = print,
-                                             .workloads = std::move(workloads),
-                                             .swarm = &swarm_,
-                                             .prepare = [&](World& made) { world = &made; }});
-    EXPECT_EQ(result.verdict, checker::Verdict::kPass) << result.explanation;
-    return lines;
+    return RunSeed(kSeed, {.print = print,
+                           .workloads = std::move(workloads),
+                           .swarm = &swarm_,
+                           .prepare = [&](World& made) { world = &made; }});
   }
 
-  SwarmOptions swarm_;
-
- private:
   std::map<std::string, std::function<void(World&)>> actions_;
 };
 
@@ -199,6 +209,42 @@ TEST_F(DirectedRunTest, ALeaderMustStayOnlyAfterAllLostConnectionsAreReported) {
   EXPECT_EQ(checks, 2);
 }
 
+// A follower's disk is freed just before it becomes the leader. It transfers leadership three
+// seconds later, because it has not yet got its WAL's reserve back.
+TEST_F(DirectedRunTest, ALeaderMustStayOnlyAfterItHasNoticedFreedSpace) {
+  swarm_.world.member.node.core.heartbeat_interval = Milliseconds(50);
+  swarm_.world.member.node.core.election_timeout = Milliseconds(500);
+  swarm_.world.member.disk.copies_on_write = true;
+  swarm_.fault_phase = Seconds(10);
+  Member* full = nullptr;
+  raft::Term term;
+  At("m1 starts", [&](World& world) {
+    world.ChangeBegins();  // so that the core has all members
+    world.scheduler().After(Instant{Milliseconds(11'500)} - world.scheduler().Now(), [&] {
+      full = &world.member((world.leader()->position() + 1) % 3);
+      full->disk().SetFull(true);
+      Member* const leader = world.leader();
+      leader->lane().Deliver([leader] {
+        etcdserverpb::AlarmRequest list;
+        leader->node().Propose(kv::CommandKind::kAlarm, list.SerializeAsString(),
+                               [](const kv::ApplyResult&) {});
+      });
+    });
+  });
+  At("the core serves", [&](World& world) {
+    world.ChangeEnds(/*outcome_known=*/true);
+    Member* const leader = world.leader();
+    term = leader->node().core().term();
+    leader->lane().Deliver([leader, full] {
+      leader->node().transfer().MoveTo(full->id(), [](const absl::Status&) {});
+    });
+  });
+  At(kHealed, [&](World& world) {
+    EXPECT_EQ(world.leader()->node().core().term().value(), term.value() + 2);
+  });
+  EXPECT_THAT(RunToPass(), Contains(HasSubstr("leads on")));
+}
+
 // Watchers would get the wrong value before the member is quarantined.
 TEST_F(DirectedRunTest, NoStateIsCorruptedInARunWithWatchers) {
   swarm_.divergence = true;
@@ -217,6 +263,25 @@ TEST_F(DirectedRunTest, NoStateIsCorruptedUnlessTheOtherVotersAreAQuorum) {
     swarm_.world.member.node.core.heartbeat_interval = heartbeat;
     EXPECT_THAT(RunToPass(), Not(Contains(HasSubstr(kDivergencePhase))));
   }
+}
+
+// Restarts m1 every ten seconds, which holds up no phase of the run.
+void KeepRestarting(World& world, int times) {
+  if (times == 0) return;
+  world.scheduler().After(Seconds(10), [&world, times] {
+    world.EndMember(0, EndOfProcess::kKill);
+    world.StartMember(0);
+    KeepRestarting(world, times - 1);
+  });
+}
+
+TEST_F(DirectedRunTest, AnActionThatKeepsRepeatingAfterTheFaultsFailsTheRun) {
+  int restarts = 0;
+  At(kHealed, [&](World& world) { KeepRestarting(world, restarts); });
+  restarts = 1000;
+  EXPECT_EQ(RunToFailure(), "repetition: restart");
+  restarts = 5;
+  EXPECT_THAT(RunToPass(), Contains(HasSubstr("the cluster is at rest")));
 }
 
 // ---- The divergence drill, with its requests and responses held up. ----
