@@ -160,6 +160,25 @@ TEST_F(RollOutTest, ProcessesThatVanishCountAsTrouble) {
   EXPECT_THAT(*conducting.result(), HasSubstr("stopped reporting"));
 }
 
+TEST_F(RollOutTest, PausesOfReadersAndOfAllMembersAreNoTrouble) {
+  Stage({.percent = {10}, .bake = std::chrono::seconds(60), .fail_percent = 5});
+  Waiting<std::string> conducting = Conduct("conductor");
+  ASSERT_TRUE(RunUntil([&] { return HaveNew() > 0; }, Seconds(10)));
+  for (int round = 0; round < 3; ++round) {
+    Run(Seconds(4));
+    for (int i = 0; i < kInstances; ++i) process("i" + std::to_string(i)).Pause();
+    Run(Seconds(5));
+    for (int i = 0; i < kInstances; ++i) process("i" + std::to_string(i)).Resume();
+    Run(Seconds(4));
+    for (size_t i = 0; i < world().size(); ++i) world().member(i).lane().Pause();
+    Run(Seconds(5));
+    for (size_t i = 0; i < world().size(); ++i) world().member(i).lane().Resume();
+  }
+  ASSERT_TRUE(RunUntil([&] { return conducting.done(); }, Seconds(120)));
+  EXPECT_TRUE(RunUntil([&] { return HaveNew() == kInstances; }, Seconds(5)))
+      << *conducting.result();
+}
+
 TEST_F(RollOutTest, ARollbackOrAChangeByHandEndsIt) {
   Stage({.percent = {50}, .bake = std::chrono::seconds(300)});
   Waiting<std::string> conducting = Conduct("conductor");

@@ -165,6 +165,12 @@ class FailoverTest(ToolTest):
         self.assertEqual(leader.wait(HANG_LIMIT_S), 5)
         self.assertRegex(leader.output(), r"\(5 of 5\).*\n.*because the health check failed")
 
+    def test_health_check_that_fails_now_and_then_keeps_the_leader(self):
+        alternating = "if rm passes 2>/dev/null; then echo passed >&2; else touch passes; false; fi"
+        leader, _ = self.start_two(f"--health-check={alternating}", "--health-interval=200ms", "--health-retries=5")
+        leader.expect("passed", 7)
+        self.check_still_leads()
+
     def test_hanging_health_check_counts_after_the_start_period(self):
         begun = time.monotonic()
         leader = self.run_command("--health-check=sleep 100", "--health-interval=100ms", "--health-retries=1", "--health-start-period=1")
