@@ -7,6 +7,7 @@
 #include <string>
 
 #include "base/time.h"
+#include "client/core/patience.h"
 
 namespace conclave::core {
 
@@ -29,7 +30,8 @@ struct CallSpec {
   bool anonymous = false;     // goes without a token: the call that fetches one
   bool one_response = true;   // false for a method that the library does not know
   Duration timeout = Seconds(5);
-  size_t expected_bytes = 0;  // of the response, if that is known to be large
+  Duration silence = kSilence;  // the least time before another member is asked too
+  size_t expected_bytes = 0;    // of the response, if that is known to be large
 
   bool writes() const { return has_identity || repeat != Repeat::kFreely; }
 };

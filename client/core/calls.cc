@@ -47,6 +47,7 @@ class CountIfAbandoned {
 class Calls::Question {
  public:
   Question(Calls* calls, std::shared_ptr<Link> link) : link_(std::move(link)) {
+    const Instant begun = calls->lane().Now();
     call_ = link_->connection().Begin({.method = "/conclavepb.Features/Get"},
                                       {.message =
                                            [this](std::string message) {
@@ -54,7 +55,8 @@ class Calls::Question {
                                              call_->ReadNext();
                                            },
                                        .end =
-                                           [this, calls](const CallEnd& end) {
+                                           [this, calls, begun](const CallEnd& end) {
+                                             link_->RecordRoundTrip(calls->lane().Now() - begun);
                                              if (end.status.ok()) {
                                                wire::FeaturesResponse features;
                                                calls->keeps_results_ =
@@ -232,7 +234,7 @@ std::unique_ptr<Stream> Calls::Begin(StreamSpec spec, std::string token) {
                   .message = std::move(spec.message),
                   .more = spec.more};
   return std::make_unique<Stream>(&lane(), endpoints_.current(), std::move(start), std::move(token),
-                                  spec.grace);
+                                  spec.grace, spec.shows_progress);
 }
 
 Co<absl::StatusOr<std::unique_ptr<Stream>>> Calls::Open(StreamSpec spec, Duration longest) {

@@ -3,15 +3,19 @@
 #include <utility>
 
 #include "client/core/outcome.h"
+#include "client/core/patience.h"
 #include "client/proto/rpc.pb.h"
 
 namespace conclave::core {
 namespace {
 
 constexpr Duration kProbeInterval = Seconds(1);
-// Longer than the silence after which a call moves to another member.
-constexpr Duration kProbeTimeout = Milliseconds(1500);
 constexpr Duration kUnreachableAfter = Seconds(5);
+
+// Returns a time that is longer than the silence after which a call moves to another member.
+Duration ProbeTimeout(const std::shared_ptr<Link>& link) {
+  return (link == nullptr ? kSilence : link->SilenceLimit()) * 3 / 2;
+}
 
 }  // namespace
 
@@ -40,7 +44,7 @@ Co<ConnectionStatus> ConnectionMonitor::Probe() {
   request.set_linearizable(true);
   CallSpec spec{.method = "/etcdserverpb.Cluster/MemberList",
                 .message = request.SerializeAsString(),
-                .timeout = kProbeTimeout};
+                .timeout = ProbeTimeout(core_->calls().endpoints().current())};
   Co<absl::StatusOr<Reply>> call = core_->calls().Call(std::move(spec));
   const absl::StatusOr<Reply> reply = co_await call;
   const absl::Status& status = reply.status();

@@ -15,8 +15,11 @@ class DialPace {
  public:
   explicit DialPace(Random random) : random_(random) {}
 
-  // Records when a lease will be in doubt. This affects only the pauses.
-  void SetDeadline(int64_t lease, Instant deadline) { deadlines_[lease] = deadline; }
+  // Records when a lease will be in doubt. A holder stops `margin` before that.
+  // This affects only the pauses.
+  void SetDeadline(int64_t lease, Instant deadline, Duration margin = {}) {
+    deadlines_[lease] = {deadline, margin};
+  }
   // Forgets a lease that is lost.
   void Forget(int64_t lease) { deadlines_.erase(lease); }
   // Records the end of a connection.
@@ -25,10 +28,23 @@ class DialPace {
   // Returns a random pause of at most `longest`. It is shorter when a deadline is near.
   Duration Pause(Duration longest, Instant now) {
     for (const auto& [lease, deadline] : deadlines_) {
-      if (deadline > now) longest = std::min(longest, std::max((deadline - now) / 6, kUrgentPause));
+      if (deadline.time <= now) continue;
+      longest = std::min(longest, std::max(deadline.UntilStop(now) / 6, kUrgentPause));
     }
     return longest - Duration(random_.Below(static_cast<uint64_t>(longest.count()) / 2 + 1));
   }
+
+  // Returns how long an attempt to connect may take before the same endpoint gets another one. TCP
+  // repeats a lost handshake only after a second or more, which a holder may not have.
+  Duration RedialTime(Instant now) const {
+    const bool urgent = std::ranges::any_of(deadlines_, [now](const auto& entry) {
+      const Duration left = entry.second.UntilStop(now);
+      return entry.second.margin > Duration::zero() && left > Duration::zero() &&
+             left < 2 * kRedialTime;
+    });
+    return urgent ? kRedialTime / 4 : kRedialTime;
+  }
+  static constexpr Duration kRedialTime = Seconds(2);
 
   // Returns how much longer an attempt should wait that was planned for `due`, or zero.
   //
@@ -45,11 +61,18 @@ class DialPace {
   }
 
  private:
+  struct Deadline {
+    Instant time;
+    Duration margin;
+
+    Duration UntilStop(Instant now) const { return time - margin - now; }
+  };
+
   static constexpr Duration kUrgentPause = Milliseconds(200);
   static constexpr Duration kUsualLateness = Milliseconds(20);
 
   Random random_;
-  std::map<int64_t, Instant> deadlines_;
+  std::map<int64_t, Deadline> deadlines_;
   Instant disconnected_ = kNever;
 };
 

@@ -100,19 +100,34 @@ void Endpoints::DialNext(Rotation& rotation) {
   rotation.held = false;
   if (rotation.endpoints.empty() || current_ != nullptr || waiters_.empty()) return;
   const std::string& endpoint = rotation.endpoints[rotation.next++ % rotation.endpoints.size()];
-  const bool dialled = std::any_of(dials_.begin(), dials_.end(), [&](const auto& dial) {
-    return dial.second.endpoint == endpoint;
-  });
-  if (!dialled) {
+  if (PrepareDial(endpoint)) {
     const uint64_t id = ++last_dial_;
     dials_[id].endpoint = endpoint;
     dials_[id].rotation = &rotation;
+    dials_[id].begun = lane_->Now();
     const auto told = [this, id](const absl::Status& state) { OnState(id, state); };
     dials_[id].connection = &rotation == &given_ || !check_
                                 ? transport_->Connect(endpoint, told)
                                 : ConnectChecked(*transport_, lane_, endpoint, *check_, told);
   }
   DialAfter(kHeadStart, rotation);
+}
+
+bool Endpoints::PrepareDial(const std::string& endpoint) {
+  const Instant now = lane_->Now();
+  std::vector<uint64_t> open;  // oldest first
+  for (const auto& [id, dial] : dials_) {
+    if (dial.endpoint == endpoint) open.push_back(id);
+  }
+  if (open.empty()) return true;
+  if (now - dials_.at(open.back()).begun < pace_.RedialTime(now)) return false;
+  if (last_failure_.ok()) {
+    last_failure_ = absl::UnavailableError("cannot connect to " + endpoint + ": no answer");
+  }
+  for (const uint64_t id : open) {
+    if (id != open.front() && now - dials_.at(id).begun >= DialPace::kRedialTime) dials_.erase(id);
+  }
+  return true;
 }
 
 void Endpoints::OnState(uint64_t dial, const absl::Status& state) {
@@ -133,7 +148,7 @@ void Endpoints::OnUp(uint64_t dial) {
   }
   used_ = found->second.rotation;
   current_ = std::make_shared<Link>(found->second.endpoint, std::move(found->second.connection),
-                                    lane_->Now());
+                                    lane_->Now(), lane_->Now() - found->second.begun);
   current_dial_ = dial;
   dials_.clear();
   connected_(current_);

@@ -2,6 +2,9 @@
 // connecting takes long, the next endpoints are tried beside it, and the first that is up is
 // chosen. Nothing is tried while nobody waits. Lane only.
 //
+// A slow dial may have lost its packets, or be on a slow link. Its endpoint therefore gets a new
+// dial every few seconds, while the oldest one continues until the transport's time limit.
+//
 // The given endpoints and those from the member list are dialled independently. Members that this
 // client cannot reach therefore do not delay its return to a proxy, and replaced members do not
 // delay the current ones.
@@ -85,6 +88,7 @@ class Endpoints {
   struct Dial {
     std::string endpoint;
     Rotation* rotation = nullptr;
+    Instant begun;
     std::unique_ptr<Connection> connection;
   };
 
@@ -95,6 +99,8 @@ class Endpoints {
   void StartDialling();
   void DialAfter(Duration pause, Rotation& rotation);
   void DialNext(Rotation& rotation);
+  // Returns true if the endpoint should get a new dial. Cancels the dials that it replaces.
+  bool PrepareDial(const std::string& endpoint);
   void OnState(uint64_t dial, const absl::Status& state);
   void OnUp(uint64_t dial);
   void OnFailure(uint64_t dial, const absl::Status& state);

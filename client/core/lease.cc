@@ -1,6 +1,7 @@
 #include "client/core/lease.h"
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 
 #include "base/seeded_bug.h"
@@ -12,13 +13,6 @@ namespace conclave::core {
 namespace {
 
 int64_t Nanoseconds(Instant instant) { return instant.time_since_epoch().count(); }
-
-// Returns how long a keepalive may wait for its response. The first two attempts are short, so that
-// three members are asked before a third of the TTL is left. Later ones allow for a slow link.
-Duration KeepAliveTimeout(Duration ttl, Duration last_round_trip, int timeouts) {
-  if (timeouts >= 2) return ttl / 4;
-  return std::clamp(2 * last_round_trip, ttl / 10, ttl / 4);
-}
 
 // The store counts in whole seconds.
 int64_t SecondsOf(Duration ttl) {
@@ -61,9 +55,15 @@ void Lease::State::Renew(const LeaseTerm& term) {
   const Duration ttl = Seconds(term.ttl_s);
   ttl_ns = ttl.count();
   horizon_ns = std::max(horizon_ns.load(), Nanoseconds(After(sent, ttl - ttl / 100)));
-  core->calls().endpoints().pace().SetDeadline(
-      id, After(core->lane().Now(), Duration(horizon_ns - Nanoseconds(core->clock().Now()))));
+  SetDialDeadline();
   Tell();
+}
+
+void Lease::State::SetDialDeadline() const {
+  if (lost) return;
+  const Duration left(horizon_ns - Nanoseconds(core->clock().Now()));
+  const Duration margin = holders > 0 ? StopMargin(Duration(ttl_ns)) : Duration::zero();
+  core->calls().endpoints().pace().SetDeadline(id, After(core->lane().Now(), left), margin);
 }
 
 void Lease::State::Lose() {
@@ -94,6 +94,21 @@ Co<absl::Status> Lease::Lost() {
   const Listener listener(*this, [&changed] { changed.Set(); });
   while (!state->lost) co_await changed.Wait();
   co_return absl::OkStatus();
+}
+
+void Lease::RenewUntil(Instant last) {
+  const Instant previous = std::exchange(state_->renew_until, last);
+  if (previous < state_->core->clock().Now()) state_->renewal_changed->Set();
+}
+
+void Lease::AddHolder() {
+  if (++state_->holders > 1) return;
+  state_->SetDialDeadline();
+  state_->renewal_changed->Set();
+}
+
+void Lease::RemoveHolder() {
+  if (--state_->holders == 0) state_->SetDialDeadline();
 }
 
 // ---- Names. ----
@@ -134,6 +149,7 @@ Co<absl::StatusOr<std::shared_ptr<Lease>>> Lease::Grant(Core& core, Duration ttl
   state->core = &core;
   state->id = DrawLeaseId(core);
   state->timeout = timeout;
+  state->renewal_changed = std::make_unique<Signal>(&core.lane());
   // From here on the store may have it: who gives up has it revoked.
   std::shared_ptr<Lease> lease(new Lease(state));
   const absl::StatusOr<LeaseTerm> term = co_await GrantLease(core, state->id, ttl, timeout);
@@ -145,33 +161,26 @@ Co<absl::StatusOr<std::shared_ptr<Lease>>> Lease::Grant(Core& core, Duration ttl
   if (core.closing()) co_return absl::FailedPreconditionError("the client is closed");
   if (core.sessions() != nullptr) core.sessions()->Add(state->id, term->ttl_s);
   state->closing = core.WhenClosing([state] { End(state); });
-  state->keeper = core.Start(KeepAlive(state, core.clock().Now() - term->sent));
+  state->keeper = core.Start(KeepAlive(state, term->sent));
   co_return lease;
 }
 
-Co<void> Lease::KeepAlive(std::shared_ptr<State> state, Duration round_trip) {
+Co<void> Lease::KeepAlive(std::shared_ptr<State> state, Instant granted) {
   Core& core = *state->core;
-  Backoff pause;
-  int timeouts = 0;
-  // A grant that had to wait for the end of an outage has already used a part of its TTL.
-  co_await core.Sleep(std::max(Duration(state->ttl_ns / 3) - round_trip, Duration::zero()));
-  while (true) {
-    while (core.clock().Now() > state->renew_until)
-      co_await core.Sleep(Duration(state->ttl_ns / 100));
-    const Duration patience = KeepAliveTimeout(Duration(state->ttl_ns), round_trip, timeouts);
-    const absl::StatusOr<LeaseTerm> term = co_await core.keepalives().Renew(state->id, patience);
-    if (!term.ok()) {
-      if (absl::IsDeadlineExceeded(term.status())) ++timeouts;
-      co_await core.Sleep(pause.Next());
-      continue;
+  Signal& changed = *state->renewal_changed;
+  {
+    SharedKeepAliveStream::Renewer renewer(&core.keepalives(), state->id, granted, &changed);
+    while (true) {
+      if (const std::optional<LeaseTerm> term = renewer.TakeTerm()) {
+        if (term->ttl_s <= 0) break;
+        state->Renew(*term);
+      }
+      const Instant now = core.clock().Now();
+      const RenewalPace pace{.ttl = Duration(state->ttl_ns),
+                             .held = state->holders > 0 && Nanoseconds(now) < state->horizon_ns};
+      const Duration wait = now > state->renew_until ? Duration::max() : renewer.Advance(pace);
+      co_await changed.Wait(wait);
     }
-    if (term->ttl_s <= 0) break;
-    pause.Reset();
-    timeouts = 0;
-    round_trip = core.clock().Now() - term->sent;
-    state->Renew(*term);
-    const Duration wait = After(term->sent, Duration(state->ttl_ns / 3)) - core.clock().Now();
-    if (wait > Duration::zero()) co_await core.Sleep(wait);
   }
   if (core.sessions() != nullptr) core.sessions()->Remove(state->id);
   state->gone = true;

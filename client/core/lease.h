@@ -22,6 +22,9 @@ int64_t DrawLeaseId(Core& core);
 // Grants a lease without keeping it alive. Lane.
 Co<absl::StatusOr<LeaseTerm>> GrantLease(Core& core, int64_t id, Duration ttl, Duration timeout);
 
+// Returns how long before its lease's horizon a holder is asked to stop.
+constexpr Duration StopMargin(Duration ttl) { return ttl / 3; }
+
 class Lease {
  public:
   // Asks the store for one, which keeps itself alive from then on. Lane.
@@ -50,7 +53,10 @@ class Lease {
   class Listener;
 
   // Sends no keepalive after `last` on the core's clock, unless it is called with a later time.
-  void RenewUntil(Instant last) { state_->renew_until = last; }
+  void RenewUntil(Instant last);
+  // Count the locks and leaderships on this lease. While there is one, it is renewed more often.
+  void AddHolder();
+  void RemoveHolder();
   // OK once it is lost.
   Co<absl::Status> Lost();
   // Marks the lease as lost and revokes it. Waits until the store confirms that or the lease is
@@ -88,6 +94,8 @@ class Lease {
     uint64_t keeper = 0;   // the coroutine that keeps it alive
     uint64_t closing = 0;  // Core::WhenClosing
     Instant renew_until = kNever;
+    int holders = 0;
+    std::unique_ptr<Signal> renewal_changed = nullptr;  // wakes the keeper
     bool revoking = false;
     bool gone = false;                 // the store certainly does not have it
     absl::Status revoke_failure = {};  // of the last attempt
@@ -97,6 +105,7 @@ class Lease {
     std::map<std::string, Instant> swept_until = {};
 
     void Renew(const LeaseTerm& term);
+    void SetDialDeadline() const;
     void Lose();
     void Tell();
   };
@@ -104,7 +113,7 @@ class Lease {
   explicit Lease(std::shared_ptr<State> state) : state_(std::move(state)) {}
 
   static Co<void> WaitUntilVacated(std::shared_ptr<State> state, std::string name);
-  static Co<void> KeepAlive(std::shared_ptr<State> state, Duration round_trip);
+  static Co<void> KeepAlive(std::shared_ptr<State> state, Instant granted);
   static Co<void> RevokeUntilAnswered(std::shared_ptr<State> state);
   static void End(const std::shared_ptr<State>& state);
 

@@ -12,6 +12,8 @@ namespace conclave::core {
 
 // Of one call in what is repeated for as long as it takes.
 inline constexpr Duration kRepeatedCall = Seconds(5);
+// A member that leaves a call unanswered for this long on a fast link may be paused or cut off.
+inline constexpr Duration kSilence = Seconds(1);
 // Before keys are read again after a watch on them has failed, or members would be asked without
 // end.
 inline constexpr Duration kReadAgain = Milliseconds(50);

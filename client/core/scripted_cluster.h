@@ -25,10 +25,13 @@ namespace conclave::core {
 struct ScriptedMember {
   absl::Status connect_error = {};
   bool drops_packets = false;  // connecting never ends
+  Duration delay = {};  // of each response; connecting takes three times as long, as with TLS
+  std::string hanging_methods = {};  // a part of the names of methods that never answer
   absl::Status call_error = {};
   std::string failing_methods = {};  // a part of their names; empty: all
   uint64_t cluster_id = 1;
   std::vector<std::string> methods = {};  // of all requests so far
+  int dials = 0;
 };
 
 class ScriptedCluster final : public Environment, private Transport {
@@ -77,6 +80,8 @@ class ScriptedCluster final : public Environment, private Transport {
     for (Call* const call : calls_) call->SendEvents();
   }
 
+  size_t open_connections() const { return sockets_.size(); }
+
   Executor& lane() override { return lane_; }
   const Clock& clock() override { return lane_; }
   Transport& transport() override { return *this; }
@@ -115,14 +120,14 @@ class ScriptedCluster final : public Environment, private Transport {
           timer_(&cluster.lane_) {
       cluster_.calls_.push_back(this);
       Send(start_.message);
-      if (!start_.more && !end_) end_ = absl::OkStatus();
+      if (!start_.more && !end_ && !Hangs()) end_ = absl::OkStatus();
     }
     ~Call() override { cluster_.calls_.remove(this); }
 
     void Send(std::string message) override {
       member_.methods.push_back(start_.method);
       CheckMember();
-      if (!end_) Answer(start_.method.substr(start_.method.rfind('/') + 1), message);
+      if (!end_ && !Hangs()) Answer(start_.method.substr(start_.method.rfind('/') + 1), message);
     }
     void ReadNext() override {
       reading_ = true;
@@ -148,6 +153,15 @@ class ScriptedCluster final : public Environment, private Transport {
     }
 
    private:
+    struct Queued {
+      std::string message;
+      Instant due;
+    };
+
+    bool Hangs() const {
+      return !member_.hanging_methods.empty() &&
+             start_.method.find(member_.hanging_methods) != std::string::npos;
+    }
     void Answer(const std::string& method, const std::string& message) {
       if (method == "Range") return Respond(cluster_.Read(Parse<wire::RangeRequest>(message)));
       if (method == "Txn") return Respond(cluster_.Apply(Parse<wire::TxnRequest>(message)));
@@ -182,16 +196,18 @@ class ScriptedCluster final : public Environment, private Transport {
     void Respond(Response response) {
       response.mutable_header()->set_revision(cluster_.revision());
       response.mutable_header()->set_cluster_id(member_.cluster_id);
-      responses_.push_back(response.SerializeAsString());
+      responses_.push_back({response.SerializeAsString(), cluster_.lane_.Now() + member_.delay});
       DeliverSoon();
     }
     void DeliverSoon() {
-      timer_.Start(kLatency, [this] {
+      const Instant now = cluster_.lane_.Now();
+      const Instant due = responses_.empty() ? now : responses_.front().due;
+      timer_.Start(std::max(kLatency, due - now), [this] {
         if (!reading_ || (responses_.empty() && !end_)) return;
         reading_ = false;
         const CallEvents events = events_;  // an event may destroy this call
         if (responses_.empty()) return events.end({.status = *end_});
-        std::string response = std::move(responses_.front());
+        std::string response = std::move(responses_.front().message);
         responses_.pop_front();
         events.message(std::move(response));
       });
@@ -203,7 +219,7 @@ class ScriptedCluster final : public Environment, private Transport {
     const CallEvents events_;
     Timer timer_;
     bool reading_ = true;
-    std::deque<std::string> responses_;
+    std::deque<Queued> responses_;
     std::optional<absl::Status> end_;
     std::map<int64_t, wire::WatchCreateRequest> watches_;
   };
@@ -213,6 +229,7 @@ class ScriptedCluster final : public Environment, private Transport {
     Socket(ScriptedCluster& cluster, ScriptedMember& member, Told told)
         : cluster_(cluster), member_(member), told_(std::move(told)), timer_(&cluster.lane_) {
       cluster_.sockets_.push_back(this);
+      ++member_.dials;
       if (!member_.drops_packets) Report(member_.connect_error);
     }
     ~Socket() override { cluster_.sockets_.remove(this); }
@@ -227,7 +244,7 @@ class ScriptedCluster final : public Environment, private Transport {
    private:
     void Report(const absl::Status& state) {
       if (!told_) return;
-      timer_.Start(kLatency, [told = told_, state] { told(state); });
+      timer_.Start(kLatency + 3 * member_.delay, [told = told_, state] { told(state); });
       if (!state.ok()) told_ = nullptr;
     }
 

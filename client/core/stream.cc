@@ -5,13 +5,14 @@
 namespace conclave::core {
 
 Stream::Stream(Executor* lane, std::shared_ptr<Link> link, CallStart start, std::string token,
-               Duration grace)
+               Duration grace, bool shows_progress)
     : lane_(lane),
       link_(std::move(link)),
       token_(std::move(token)),
       grace_(lane),
       left_(link_,
             [this, grace] {
+              if (grace == Duration::max()) return;
               grace_.Start(grace, [this] {
                 abandoned_ = !end_.has_value();
                 End(absl::UnavailableError("the member stopped responding"));
@@ -19,8 +20,8 @@ Stream::Stream(Executor* lane, std::shared_ptr<Link> link, CallStart start, std:
             }),
       changed_(lane) {
   CallEvents events;
-  events.message = [this](std::string message) {
-    link_->Heard(lane_->Now());
+  events.message = [this, shows_progress](std::string message) {
+    if (shows_progress) link_->Heard(lane_->Now());
     message_ = std::move(message);
     changed_.Set();
   };

@@ -21,12 +21,15 @@ struct StreamSpec {
   bool more = false;  // further messages may be sent
   bool needs_leader = true;
   Duration grace{0};  // how long the stream stays open after its link was left
+  // Its messages show that the member works on other calls too. That is not true of keepalives,
+  // which a member with a hung disk still answers.
+  bool shows_progress = true;
 };
 
 class Stream {
  public:
   Stream(Executor* lane, std::shared_ptr<Link> link, CallStart start, std::string token,
-         Duration grace);
+         Duration grace, bool shows_progress);
   Stream(const Stream&) = delete;
   Stream& operator=(const Stream&) = delete;
 

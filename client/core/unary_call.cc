@@ -8,10 +8,6 @@
 namespace conclave::core {
 namespace {
 
-// A member that has said nothing for so long, though a call waits there, is taken for paused or cut
-// off.
-constexpr Duration kSilence = Seconds(1);
-
 // Large messages get more time, because a second copy would only slow the first on a slow link.
 constexpr int64_t kSlowLinkBytesPerMillisecond = 32;
 
@@ -20,10 +16,10 @@ constexpr int64_t kSlowLinkBytesPerMillisecond = 32;
 // a slow member.
 constexpr size_t kConcurrentAttemptsMin = 3;
 
-Duration SilenceLimit(const CallSpec& spec) {
+Duration TransferTime(const CallSpec& spec) {
   const auto bytes = static_cast<int64_t>(spec.message.size() + spec.expected_bytes);
   const Duration transfer = Milliseconds(bytes / kSlowLinkBytesPerMillisecond);
-  return std::max(kSilence, std::min(transfer, spec.timeout / 2));
+  return std::min(transfer, spec.timeout / 2);
 }
 
 }  // namespace
@@ -42,7 +38,8 @@ UnaryCall::UnaryCall(Calls* calls, const CallSpec* spec, std::string token, Inst
 UnaryCall::~UnaryCall() { calls_->endpoints().Forget(waiter_); }
 
 Instant UnaryCall::SilentAt(const Attempt& attempt) const {
-  return After(std::max(attempt.begun, attempt.link->heard()), SilenceLimit(spec_));
+  const Duration limit = std::max(attempt.link->SilenceLimit(spec_.silence), TransferTime(spec_));
+  return After(std::max(attempt.begun, attempt.link->heard()), limit);
 }
 
 Co<absl::StatusOr<std::string>> UnaryCall::Run() {
@@ -71,7 +68,9 @@ Instant UnaryCall::NextLook() const {
   if (attempts_.empty() && retry_at_ > calls_->lane().Now()) next = std::min(next, retry_at_);
   for (const Attempt& attempt : attempts_) {
     const Instant silent = SilentAt(attempt);
-    if (silent > calls_->lane().Now()) next = std::min(next, silent);
+    // The limit shrinks when a new connection turns out to be fast.
+    const Instant now = calls_->lane().Now();
+    if (silent > now) next = std::min({next, silent, After(now, kSilence)});
   }
   // Not before a member has been silent, which spares most calls the work.
   if (!attempts_.empty() && SilentAt(attempts_.back()) <= calls_->lane().Now()) {
@@ -99,7 +98,9 @@ Instant UnaryCall::NextHedge() const {
   Instant next = Instant::min();
   for (const Attempt& attempt : attempts_) next = std::max(next, SilentAt(attempt));
   if (attempts_.size() < calls_->endpoints().count()) return next;
-  if (attempts_.size() >= kConcurrentAttemptsMin || SilenceLimit(spec_) > kSilence) return kNever;
+  if (attempts_.size() >= kConcurrentAttemptsMin || TransferTime(spec_) > kSilence) {
+    return kNever;
+  }
   const Duration pause = attempts_.size() == 1 ? spec_.timeout / 2 : spec_.timeout / 4;
   return std::max(next, After(attempts_.back().begun, pause));
 }
@@ -149,10 +150,12 @@ void UnaryCall::Begin() {
 
 void UnaryCall::OnEnd(Attempt* attempt, const CallEnd& end) {
   const std::shared_ptr<Link> link = attempt->link;
+  const Instant sent = attempt->begun;
   std::optional<std::string> answer = std::move(attempt->answer);
   attempts_.remove_if([attempt](const Attempt& candidate) { return &candidate == attempt; });
   if (end.status.ok()) {
     link->Heard(calls_->lane().Now());
+    link->RecordRoundTrip(link->heard() - sent);
     if (!answer) {
       return Finish(absl::InternalError("the server closed the call without a response"));
     }

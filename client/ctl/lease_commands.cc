@@ -97,30 +97,6 @@ class List : public Command {
   }
 };
 
-// Sends one keepalive and returns the response. Authenticates again if the token is rejected.
-Co<absl::StatusOr<std::string>> SendKeepAlive(core::Core& core, core::StreamSpec spec,
-                                              Duration timeout) {
-  constexpr int kAttemptsMax = 3;
-  for (int attempt = 1;; ++attempt) {
-    Co<absl::StatusOr<std::unique_ptr<core::Stream>>> open = core.calls().Open(spec, timeout);
-    const absl::StatusOr<std::unique_ptr<core::Stream>> stream = co_await open;
-    if (!stream.ok()) co_return stream.status();
-    Co<absl::StatusOr<std::optional<std::string>>> next = (*stream)->Next(timeout);
-    const absl::StatusOr<std::optional<std::string>> message = co_await next;
-    if (message.ok() && message->has_value()) co_return **message;
-    if (message.ok()) co_return absl::UnavailableError("the member ended the stream");
-    if (absl::IsDeadlineExceeded(message.status())) {
-      core.calls().endpoints().Leave((*stream)->link());
-    } else if (core::IsMembersOwn(message.status())) {
-      core.calls().endpoints().PreferAnother((*stream)->link());
-    }
-    if (!core::IsTokenEnded(message.status()) || attempt == kAttemptsMax ||
-        !core.calls().sign_in().Renew((*stream)->token())) {
-      co_return message.status();
-    }
-  }
-}
-
 class KeepAlive : public Command {
  public:
   void AddFlags(Flags& flags) override {
@@ -137,22 +113,20 @@ class KeepAlive : public Command {
     }
     auto alive_until = Clock::now() + std::chrono::hours(24);
     std::chrono::nanoseconds timeout = tool.options().command_timeout;
-    std::chrono::nanoseconds longest_timeout = timeout;
+    std::chrono::nanoseconds silence = core::kSilence;
     bool renewed = false;
     absl::Status failure;  // of the previous attempt
     while (true) {
       const auto asked = Clock::now();
-      const absl::StatusOr<wire::LeaseKeepAliveResponse> answer = Renew(tool, id, timeout);
+      const absl::StatusOr<wire::LeaseKeepAliveResponse> answer = Renew(tool, id, timeout, silence);
       if (answer.ok() && answer->ttl() > 0) {
         printer.KeepAlive(*answer);
         if (once_) return kDone;
         const std::chrono::milliseconds ttl = std::chrono::seconds(answer->ttl());
         alive_until = asked + ttl;
+        timeout = std::min<std::chrono::nanoseconds>(tool.options().command_timeout, ttl * 2 / 3);
         // A member that hangs must leave time to ask several others.
-        longest_timeout =
-            std::min<std::chrono::nanoseconds>(tool.options().command_timeout, ttl / 3);
-        timeout = std::min(std::max<std::chrono::nanoseconds>(ttl / 6, 2 * (Clock::now() - asked)),
-                           longest_timeout);
+        silence = std::min<std::chrono::nanoseconds>(core::kSilence, ttl / 6);
         renewed = true;
         failure = absl::OkStatus();
         std::this_thread::sleep_until(asked + ttl / 3);
@@ -162,7 +136,6 @@ class KeepAlive : public Command {
         if (answer.ok()) throw Failure(kBadConnection, kNotFound);
         tool.Fail(answer.status(), kBadConnection);
       }
-      timeout = std::min(timeout + timeout / 4, longest_timeout);  // the link may be slow
       const bool overdue = Clock::now() > alive_until;
       if (answer.ok() && (failure.ok() || !overdue)) break;
       if (!answer.ok() && failure.ok() && !renewed && core::IsTemporary(answer.status())) {
@@ -183,20 +156,18 @@ class KeepAlive : public Command {
   using Clock = std::chrono::steady_clock;
 
   static absl::StatusOr<wire::LeaseKeepAliveResponse> Renew(Tool& tool, std::int64_t id,
-                                                            std::chrono::nanoseconds timeout) {
+                                                            Duration timeout, Duration silence) {
     wire::LeaseKeepAliveRequest request;
     request.set_id(id);
-    const core::StreamSpec spec{.method = "/etcdserverpb.Lease/LeaseKeepAlive",
-                                .message = request.SerializeAsString()};
-    const auto send = [spec, timeout](core::Core& core) {
-      return SendKeepAlive(core, spec, timeout);
+    const core::CallSpec spec{.method = "/etcdserverpb.Lease/LeaseKeepAlive",
+                              .message = request.SerializeAsString(),
+                              .one_response = false,
+                              .timeout = timeout,
+                              .silence = silence};
+    const auto send = [spec](core::Core& core) {
+      return core.Call<wire::LeaseKeepAliveResponse>(spec);
     };
-    const absl::StatusOr<std::string> message =
-        tool.client().runtime()->Run<std::string>(send).Wait();
-    if (!message.ok()) return message.status();
-    wire::LeaseKeepAliveResponse answer;
-    if (!answer.ParseFromString(*message)) return absl::InternalError("cannot parse the response");
-    return answer;
+    return tool.client().runtime()->Run<wire::LeaseKeepAliveResponse>(send).Wait();
   }
 
   bool once_ = false;

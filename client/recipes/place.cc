@@ -99,6 +99,7 @@ void Holding::State::Notify() {
 
 void Holding::State::Lose() {
   ended = true;
+  if (std::exchange(counts_as_holder, false)) lease->RemoveHolder();
   Notify();
 }
 
@@ -108,6 +109,7 @@ Holding::Holding(std::unique_ptr<Place> place, int64_t revision)
   state_->lease = place->shared_lease();
   state_->fence = {.key = place->key(), .token = place->token()};
   state_->place = std::move(place);
+  state_->lease->AddHolder();
   state_->guard = state_->core->Start(Guard(state_, revision));
 }
 
@@ -168,7 +170,7 @@ Co<absl::Status> Holding::WaitUntil(std::shared_ptr<State> state, bool near_its_
   const Lease::Listener listener(*state->lease, [&changed] { changed.Set(); });
   const Waiting waiting(state.get(), &changed);
   while (!state->ended && state->lease->state() != SessionState::kLost) {
-    const Duration spare = state->lease->TimeLeft() - state->lease->ttl() / 3;
+    const Duration spare = state->lease->TimeLeft() - StopMargin(state->lease->ttl());
     if (near_its_end && (spare <= Duration::zero() || state->stopping())) break;
     co_await changed.Wait(near_its_end ? spare : Duration::max());
   }

@@ -132,6 +132,7 @@ class Holding {
     std::atomic<Instant> progress_by{kNever};
     std::atomic<Instant> stop_by{kNever};
     // Lane.
+    bool counts_as_holder = true;  // see Lease::AddHolder
     bool has_watchdog = false;
     std::unique_ptr<Place> place;
     uint64_t guard = 0;  // the coroutine that watches the key

@@ -27,8 +27,9 @@ struct ChannelLimits {
 };
 
 // An idle watcher notices a dead peer after kPingInterval plus this ping limit.
-constexpr ChannelLimits kMainLimits = {
-    .connect = Seconds(2), .ping = Seconds(4), .idle = Duration::max()};
+constexpr ChannelLimits MainLimits(Duration connect) {
+  return {.connect = connect, .ping = Seconds(4), .idle = Duration::max()};
+}
 // The server's largest default request, 1.5 MiB, takes 40 s at 40 kB/s. The channel closes when it
 // is idle, because no pings check it then.
 constexpr ChannelLimits kBulkLimits = {
@@ -99,6 +100,7 @@ absl::StatusOr<ChannelFactory> ChannelFactory::For(const std::string& endpoint,
   }
   factory.endpoint_ = *std::move(parsed);
   factory.proxy_ = options.proxy;
+  factory.connect_limit_ = options.connect_limit;
   factory.server_name_ = options.tls.server_name;
   factory.has_certificate_ = !options.tls.cert_file.empty();
   return factory;
@@ -111,7 +113,7 @@ bool ChannelFactory::NeedsLookup() const {
 std::shared_ptr<grpc::Channel> ChannelFactory::Make(const std::string& address,
                                                     ChannelUse use) const {
   grpc::ChannelArguments arguments =
-      MakeArguments(use == ChannelUse::kMain ? kMainLimits : kBulkLimits);
+      MakeArguments(use == ChannelUse::kMain ? MainLimits(connect_limit_) : kBulkLimits);
   arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, has_proxy() ? 1 : 0);
   if (has_proxy()) arguments.SetString(GRPC_ARG_HTTP_PROXY, "http://" + proxy_);
   if (!server_name_.empty()) {

@@ -39,6 +39,7 @@ class ChannelFactory {
                                             TlsFileReader& tls_files);
 
   const Endpoint& endpoint() const { return endpoint_; }
+  Duration connect_limit() const { return connect_limit_; }
   bool has_proxy() const { return !proxy_.empty(); }
   // Returns true if the caller must resolve the endpoint's host. A proxy resolves names itself.
   bool NeedsLookup() const;
@@ -55,6 +56,7 @@ class ChannelFactory {
 
   Endpoint endpoint_;
   std::string proxy_;
+  Duration connect_limit_{};
   std::string server_name_;
   bool has_certificate_ = false;
   std::shared_ptr<grpc::ChannelCredentials> credentials_;

@@ -33,7 +33,7 @@ TEST(GrpcConnectionTest, TellsThatNobodyListens) {
 
 TEST(GrpcConnectionTest, GivesUpAServerThatSaysNothing) {
   const SilentPort port(/*listens=*/true);
-  TransportForTest client;
+  TransportForTest client({.connect_limit = Seconds(2)});
   client.Connect(port.endpoint());
   const Happening down = client.Next();
   EXPECT_EQ(down.what, "down");

@@ -10,7 +10,8 @@
 namespace conclave::core {
 namespace {
 
-constexpr Duration kConnectLimit = Seconds(5);
+// The channel's own limit comes first, because gRPC gives a better reason.
+constexpr Duration kAfterChannelLimit = Seconds(3);
 constexpr Duration kReasonLimit = Seconds(1);
 
 // Removes the prefix that gRPC puts before every connection error.
@@ -40,11 +41,11 @@ class GrpcDial::StateWatch final : public GrpcTag {
   GrpcDial* dial_;
 };
 
-GrpcDial::GrpcDial(GrpcLoop* loop, std::shared_ptr<grpc::Channel> channel, Duration extra_time,
+GrpcDial::GrpcDial(GrpcLoop* loop, std::shared_ptr<grpc::Channel> channel, Duration limit,
                    Transport::Told told)
     : loop_(loop), channel_(std::move(channel)), told_(std::move(told)), calls_(loop) {
-  timer_ = loop_->RunAt(loop_->Now(), [this, extra_time] {
-    FailAfter(kConnectLimit + extra_time, "no answer");
+  timer_ = loop_->RunAt(loop_->Now(), [this, limit] {
+    FailAfter(limit + kAfterChannelLimit, "no answer");
     CheckState();
   });
 }

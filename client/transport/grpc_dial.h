@@ -12,10 +12,10 @@ namespace conclave::core {
 
 class GrpcDial {
  public:
-  // Starts to connect, and allows `extra_time` more than usual for it. Calls `told` with OK when
+  // Starts to connect, and aborts a few seconds after `limit`. Calls `told` with OK when
   // the channel is ready. Calls it a last time, with the reason, when connecting fails or the
   // connection is lost. `told` may destroy this object.
-  GrpcDial(GrpcLoop* loop, std::shared_ptr<grpc::Channel> channel, Duration extra_time,
+  GrpcDial(GrpcLoop* loop, std::shared_ptr<grpc::Channel> channel, Duration limit,
            Transport::Told told);
   ~GrpcDial();
   GrpcDial(const GrpcDial&) = delete;

@@ -107,10 +107,11 @@ class GrpcConnection final : public Connection {
     const size_t index = dials_.size();
     if (index == addresses_.size()) return;
     // gRPC resolves the name of a proxy while it connects.
-    const Duration extra_time = factory_->has_proxy() ? kLookupLimit : Duration::zero();
+    const Duration limit =
+        factory_->connect_limit() + (factory_->has_proxy() ? kLookupLimit : Duration::zero());
     dials_.push_back(
         std::make_unique<GrpcDial>(loop_, factory_->Make(addresses_[index], ChannelUse::kMain),
-                                   extra_time, [this, index](const absl::Status& state) {
+                                   limit, [this, index](const absl::Status& state) {
                                      if (main_ != nullptr) return Fail(Lost());
                                      if (state.ok()) return HandleUp(index);
                                      HandleDialFailure(index, factory_->Explain(MessageOf(state)));

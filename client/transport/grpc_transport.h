@@ -16,6 +16,9 @@ struct GrpcTransportOptions {
   TlsOptions tls = {};
   std::string proxy = {};  // as ClientOptions::proxy
   LookUpFunction look_up = LookUpInSystem;
+  // Connecting takes up to four round trips with TLS. Endpoints does not wait for a slow attempt,
+  // but starts others concurrently. A caller that makes one attempt at a time needs less.
+  Duration connect_limit = Seconds(10);
 };
 
 // Returns a transport that is used and destroyed on `loop`. The loop must outlive it and its

@@ -38,7 +38,7 @@ from e2e.support.candidates import LANGUAGES, Candidates
 from e2e.support.zookeeper.reference import debian_class_path
 
 TTL_S = 10
-RENEWAL_S = TTL_S / 3  # in all three clients
+RENEWAL_S = TTL_S / 3  # in etcd's and ZooKeeper's clients; Conclave's leaders renew more often
 MEDIAN_MAX_MS, MAX_MS = 20, 100
 WITH_TARGET = ("C++", "Python")
 POLL_S = 0.01

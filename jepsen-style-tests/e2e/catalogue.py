@@ -166,6 +166,7 @@ add("lead_supervision", "e2e", "e2e.client.lead.supervision_test", CTL, argument
 add_variant("lead_rule_full", "e2e slow full load", "lead_rule", tools="cc go javac unshare", arguments="", without="lead_rule", skips=True)
 add_variant("lead_records_full", "e2e full", "lead_records", tools="cc unshare", arguments="", without="lead_records")
 add_variant("lead_supervision_full", "e2e full load", "lead_supervision", arguments="")
+add("lead_interruptions", "e2e slow full alone", "e2e.client.lead.interruption_test", f"{CTL} conclave-candidate conclave-links libconclave_faults.so", "cc go javac", skips=True)
 add("lead_servers", "e2e slow full load", "e2e.client.lead.servers_test", CTL, "javac", skips=True)
 add("backup_files", "e2e", "e2e.api.backup.files", CTL, "protoc")
 add("backup_continuous", "e2e", "e2e.api.backup.continuous_test", f"{CTL} conclave-backup conclave-snapshot", ETCD)

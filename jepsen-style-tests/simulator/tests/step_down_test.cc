@@ -119,7 +119,7 @@ TEST_F(StepDownTest, LeaseIsRenewedOnlyWithinTheWindow) {
   const Hold leader = Lead("a");
   leader.shared()->RenewFor(Seconds(1));
   Run(Seconds(6));
-  EXPECT_LT(leader.TimeLeft(), Seconds(4));
+  EXPECT_LT(leader.TimeLeft(), kTtl - Seconds(5));  // the window ended 5 s ago
   leader.shared()->RenewFor(Seconds(1));
   Run(Seconds(1));
   EXPECT_GT(leader.TimeLeft(), Seconds(8));

@@ -5,6 +5,10 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
 
 #include "client/core/runtime.h"
 #include "client/proto/rpc.pb.h"
@@ -12,6 +16,17 @@
 
 namespace conclave::sim {
 namespace {
+
+Co<absl::StatusOr<std::string>> SendKeepAlive(core::Core& core, std::string request) {
+  core::StreamSpec spec{
+      .method = "/etcdserverpb.Lease/LeaseKeepAlive", .message = std::move(request), .more = true};
+  Co<absl::StatusOr<std::unique_ptr<core::Stream>>> open = core.calls().Open(std::move(spec));
+  const absl::StatusOr<std::unique_ptr<core::Stream>> stream = co_await open;
+  if (!stream.ok()) co_return stream.status();
+  const absl::StatusOr<std::optional<std::string>> response = co_await (*stream)->Next();
+  if (!response.ok()) co_return response.status();
+  co_return response->value_or("");
+}
 
 class TimerLeaseTest : public RecipeTest {
  protected:
@@ -56,8 +71,14 @@ TEST_F(TimerLeaseTest, KeepsItsRemainingTimeAfterARestart) {
 }
 
 TEST_F(TimerLeaseTest, ARenewalSurvivesARestart) {
-  const auto renew = [](core::Core& core) { return core.keepalives().Renew(kLease, Seconds(5)); };
-  ASSERT_EQ(Await(client_.runtime()->Run<core::LeaseTerm>(renew)).value().ttl_s, 100);
+  wire::LeaseKeepAliveRequest request;
+  request.set_id(kLease);
+  const auto renew = [&request](core::Core& core) {
+    return SendKeepAlive(core, request.SerializeAsString());
+  };
+  wire::LeaseKeepAliveResponse response;
+  ASSERT_TRUE(response.ParseFromString(Await(client_.runtime()->Run<std::string>(renew)).value()));
+  ASSERT_EQ(response.ttl(), 100);
   RestartAll();
   ExpectExpiryIn(Seconds(100));
 }

@@ -20,7 +20,7 @@ from e2e.support.ctl import LONG_TTL_S, pause, tool_environment, wait_unlocked
 from e2e.support.settings import CTL, SERVER, TIMING
 
 TTL_S = 5
-RENEWED_TTL_S = 20  # renewed after a third of it, and long enough to survive a stall
+RENEWED_TTL_S = 20  # long enough to survive a stall
 LONG_TTL = f"--ttl={LONG_TTL_S}"
 
 # Two of them must never run at once: each line of the file is a begin, a sign of life or an end. Each keeps a
@@ -140,15 +140,15 @@ class RunTest(unittest.TestCase):
         self.start_runner("lock", "renewed", "first", RENEWED_TTL_S, on_term="exit")
         self.wait_for("first begins")
         lease = self.first_key().removeprefix("renewed/")
-        seen = []
+        begun = time.monotonic()
 
-        def has_risen() -> bool:
+        def is_renewed() -> bool:
+            at_most = RENEWED_TTL_S - (time.monotonic() - begun)  # without a renewal
             said = self.ctl("lease", "timetolive", lease).stdout
             self.assertNotIn("expired", said)
-            seen.extend(map(int, re.findall(r"remaining\((\d+)s\)", said)))
-            return bool(seen) and seen[-1] > min(seen)
+            return any(int(left) > at_most + 1 for left in re.findall(r"remaining\((\d+)s\)", said))
 
-        wait_until(has_risen, HANG_LIMIT_S, "a renewal", every_s=0.25)
+        wait_until(is_renewed, HANG_LIMIT_S, "a renewal", every_s=0.25)
 
     def test_keep_alive_renews_again_and_again(self) -> None:
         lease = self.ctl("lease", "grant", str(RENEWED_TTL_S)).stdout.split()[1]

@@ -214,7 +214,9 @@ class Members::Call : public sim::OpenCall, public std::enable_shared_from_this<
 // ---- All members. ----
 
 Members::Members(const std::vector<std::string>& endpoints, Executor* lane)
-    : lane_(lane), transport_(core::MakeGrpcTransport(lane, {.tls = credentials_.tls})) {
+    : lane_(lane),
+      transport_(
+          core::MakeGrpcTransport(lane, {.tls = credentials_.tls, .connect_limit = Seconds(2)})) {
   for (const std::string& endpoint : endpoints) {
     links_.push_back(std::make_unique<Link>(this, endpoint));
   }

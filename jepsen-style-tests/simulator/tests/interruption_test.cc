@@ -1,0 +1,141 @@
+// A service's leader outlasts an interruption of half its TTL, at any point between two renewals.
+// It stops in time if the interruption lasts longer.
+#include <string>
+#include <tuple>
+#include <vector>
+
+#include "jepsen-style-tests/simulator/tests/election_fixture.h"
+
+namespace conclave::sim {
+namespace {
+
+enum class Interruption {
+  kClientLinksPause,
+  kClientPauses,
+  kPeerLinksPause,
+  kPeerLinksDropPackets,
+  kMembersPause,
+  kMembersPauseAndTheirLeaderDies,
+  kClusterLeaderIsCutOff,
+  kDisksStall,
+};
+
+// Returns half the TTL, or less if the cluster itself stays unavailable after the interruption. An
+// election that must be repeated takes up to two election timeouts, and a leader has time for one.
+Duration LengthOf(Interruption kind) {
+  using enum Interruption;
+  const bool may_repeat_election = kind == kPeerLinksPause || kind == kPeerLinksDropPackets ||
+                                   kind == kMembersPauseAndTheirLeaderDies;
+  return may_repeat_election ? kTtl / 2 - Milliseconds(1500) : kTtl / 2;
+}
+
+// The second parameter is the seed.
+class InterruptionTest : public RecipeTest,
+                         public testing::WithParamInterface<std::tuple<Interruption, int>> {
+ protected:
+  InterruptionTest() : RecipeTest(std::get<1>(GetParam())) {}
+
+  void Interrupt(Duration length) {
+    const Instant until = world().scheduler().Now() + length;
+    const Interruption kind = std::get<0>(GetParam());
+    size_t leader = 0;
+    while (&world().member(leader) != world().leader()) ++leader;
+    if (kind == Interruption::kClientPauses) process("a").Pause();
+    for (size_t i = 0; i < world().size(); ++i) Disturb(kind, i, leader, until);
+    Run(length);
+    if (kind == Interruption::kClientPauses) process("a").Resume();
+    if (kind == Interruption::kMembersPauseAndTheirLeaderDies) {
+      world().EndMember(leader, EndOfProcess::kKill);
+    }
+    world().HealLinks();
+    for (size_t i = 0; i < world().size(); ++i) {
+      Member& member = world().member(i);
+      if (!member.running()) continue;
+      if (member.lane().paused()) member.lane().Resume();
+      if (kind == Interruption::kDisksStall) member.disk().Unhang();
+    }
+    Run(kTtl);
+    for (size_t i = 0; i < world().size(); ++i) {
+      if (!world().IsUp(i)) world().StartMember(i);
+    }
+    Run(kTtl);
+    ASSERT_NE(world().leader(), nullptr);
+  }
+
+ private:
+  void Disturb(Interruption kind, size_t position, size_t leader, Instant until) {
+    using enum Interruption;
+    Member& member = world().member(position);
+    if (kind == kClientLinksPause) {
+      world().network().Clog(member.end(), process("a").end(), until);
+      world().network().Clog(process("a").end(), member.end(), until);
+    }
+    if (kind == kMembersPause || kind == kMembersPauseAndTheirLeaderDies) member.lane().Pause();
+    if (kind == kDisksStall) member.disk().Hang();
+    for (size_t other = 0; other < world().size(); ++other) {
+      if (other == position) continue;
+      if (kind == kPeerLinksPause) {
+        world().network().Clog(member.end(), world().member(other).end(), until);
+      }
+      const bool of_leader = position == leader || other == leader;
+      if (kind == kPeerLinksDropPackets || (kind == kClusterLeaderIsCutOff && of_leader)) {
+        world().CutLink(position, other);
+      }
+    }
+  }
+};
+
+TEST_P(InterruptionTest, ALeaderOutlastsHalfItsTtl) {
+  const conclave::Client a = client("a");
+  const Hold leader = Await(conclave::Election(a, kName).Campaign()).value();
+  const Waiting<void> stops(leader.StopRequested());
+  const Waiting<Hold> standby(conclave::Election(client("b"), kName).Campaign());
+  const Session session = Await(client("c").OpenSession()).value();
+  for (int round = 0; round < 8; ++round) {
+    Run(Milliseconds(437));  // to another point between two renewals
+    // The write gives the disks work to stall on.
+    const Waiting<Written> write(client("d").Put("k", "v"));
+    ASSERT_NO_FATAL_FAILURE(Interrupt(LengthOf(std::get<0>(GetParam()))));
+    ASSERT_FALSE(stops.done()) << "round " << round;
+  }
+  EXPECT_FALSE(standby.done());
+  EXPECT_EQ(session.state(), SessionState::kLive);
+}
+
+std::string NameOfInterruption(const testing::TestParamInfo<std::tuple<Interruption, int>>& test) {
+  const std::vector<std::string> names = {"ClientLinksPause",      "ClientPauses",
+                                          "PeerLinksPause",        "PeerLinksDropPackets",
+                                          "MembersPause",          "MembersPauseAndTheirLeaderDies",
+                                          "ClusterLeaderIsCutOff", "DisksStall"};
+  return names[static_cast<size_t>(std::get<0>(test.param))] +
+         std::to_string(std::get<1>(test.param));
+}
+
+INSTANTIATE_TEST_SUITE_P(
+    Each, InterruptionTest,
+    testing::Combine(
+        testing::Values(Interruption::kClientLinksPause, Interruption::kClientPauses,
+                        Interruption::kPeerLinksPause, Interruption::kPeerLinksDropPackets,
+                        Interruption::kMembersPause, Interruption::kMembersPauseAndTheirLeaderDies,
+                        Interruption::kClusterLeaderIsCutOff, Interruption::kDisksStall),
+        testing::Range(1, 3)),
+    NameOfInterruption);
+
+using LongInterruptionTest = ElectionTest;
+
+TEST_F(LongInterruptionTest, ALeaderThatStaysCutOffStopsAThirdOfTheTtlBeforeTheNextLeads) {
+  const Hold leader = Lead("a");
+  const Waiting<void> stops(leader.StopRequested());
+  const Waiting<Hold> next = Stand("b");
+  const Instant cut = world().scheduler().Now();
+  CutOff("a", /*answers=*/true, /*requests=*/true);
+  ASSERT_TRUE(RunUntil([&] { return stops.done(); }));
+  Run(kTtl / 3 + Milliseconds(1));
+  EXPECT_FALSE(leader.Holds());
+  EXPECT_FALSE(next.done());
+  ASSERT_TRUE(RunUntil([&] { return next.done(); }));
+  EXPECT_LT(world().scheduler().Now() - cut, kTtl + kTtl / 20);
+}
+
+}  // namespace
+}  // namespace conclave::sim
