@@ -12,20 +12,36 @@ import contextlib
 import os
 import platform
 import select
+import signal
 import socket
 import sys
 import time
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from fcntl import ioctl
 
 from cluster import Member, interceptor
 from e2e import REPOSITORY
+from e2e.support.children import children_of
 
 
 def delay_syncs(member: Member, delay_ms: int) -> None:
     """Makes the member start under this program."""
     member.wrapper = (sys.executable, "-B", "-m", "benchmarks.slow_sync", str(delay_ms))
     member.environment = {"PYTHONPATH": str(REPOSITORY / "jepsen-style-tests")}
+
+
+@contextlib.contextmanager
+def stalled_syncs(members: Sequence[Member]) -> Iterator[None]:
+    """Holds all syncs of members that run under this program, by pausing the child processes that let them continue."""
+    supervisors = [pid for member in members if member.is_running() for pid in children_of(member.pid)]
+    try:
+        for pid in supervisors:
+            os.kill(pid, signal.SIGSTOP)
+        yield
+    finally:
+        for pid in supervisors:
+            with contextlib.suppress(ProcessLookupError):  # its member has exited
+                os.kill(pid, signal.SIGCONT)
 
 
 def _supervise(listener: int, delay_s: float) -> None:

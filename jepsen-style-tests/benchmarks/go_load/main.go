@@ -137,6 +137,10 @@ func main() {
 		runFleet(os.Args[2], os.Args[3], os.Args[4], os.Args[5])
 		return
 	}
+	if len(os.Args) == 5 && os.Args[1] == "stress" {
+		runStress(os.Args[2], must(strconv.Atoi(os.Args[3])), must(strconv.Atoi(os.Args[4])))
+		return
+	}
 	c := &cluster{}
 	name := flag.String("load", "", "the name of a row")
 	pids := flag.String("server-pids", "", "the process IDs of all members, separated by commas")
