@@ -85,6 +85,7 @@ add("released_servers_test", "unit", "e2e.support.released_servers_test", tools=
 add("election_checker_test", "unit", "e2e.faults.election.checker_test")
 add("lifetime_checker_test", "unit", "e2e.faults.lifetime.checker_test")
 add("bench_judge_test", "unit", "benchmarks.judge_test")
+add("bench_stress_test", "unit", "benchmarks.stress_test", tools="protoc")
 add("bench_suite_test", "unit", "benchmarks.suite_test", tools="protoc")
 for topic in ("schedule", "nemesis", "judging", "properties", "aim", "reach", "run", "trial", "report", "overload", "history", "whole_run"):
     add(f"chaos_{topic}_test", "unit", f"chaos.{topic}_test")
@@ -249,6 +250,9 @@ add_scenario("lifetime_long", "full slow alone", "lifetime --seed {fresh_seed} -
 add_scenario("lifetime_upgrade", "full slow alone", "lifetime --seed 6 --upgrade-from latest", LIFETIME, "cc git cmake ninja")
 add_scenario("lifetime_fresh", "full slow alone", "lifetime --seed {fresh_seed}", LIFETIME, "cc")
 add_scenario("chaos_minority", "full slow alone", "minority", "conclavectl")
+for topic, cases in {"disks": "HungDisksTest", "links": "LinksTest", "restart": "RestartTest", "promotion": "PromotionTest"}.items():
+    add(f"slow_cluster_{topic}", "e2e full load", "e2e.faults.slow_cluster_test", f"{CTL} conclave-bench conclave-links libconclave_faults.so", "protoc",
+        arguments=f"-k {cases}")
 add("bit_rot", "e2e full", "e2e.faults.bit_rot_test", f"{CTL} conclave-snapshot", "protoc")
 add("returned_keys", "e2e", "e2e.faults.returned_keys_test", f"{CTL} conclave-snapshot", "protoc")
 add("large_delete", "e2e full load", "e2e.api.large_delete", CTL, "protoc")
@@ -373,6 +377,7 @@ WITH_IO_THREADS = """
     zookeeper_silent_client restore_sources
     zookeeper_shells restore_fencing_full chaos_security_static forming_stale_files large_delete bit_rot chaos_election chaos_election_wrong_watcher
     lifetime_long lifetime_upgrade lifetime_fresh chaos_gallery chaos_minority chaos_minority_full_disk
+    slow_cluster_disks slow_cluster_promotion
 """
 for test in WITH_IO_THREADS.split():
     TESTS[test] = dataclasses.replace(TESTS[test], io_threads=True)
