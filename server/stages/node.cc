@@ -64,7 +64,7 @@ CatchUpOptions CatchUpOptionsOf(const NodeOptions& options, const kv::Store& sto
 }
 
 // Returns true if the member would transfer leadership away, so its priority must not attract it.
-bool IsUnfitToLead(const SpaceWatch& space, const RepairStage& repair) {
+bool WouldHandOver(const SpaceWatch& space, const RepairStage& repair) {
   return space.low() || (repair.corrupt() && !SEEDED_BUG(kCorruptMemberKeepsPriority));
 }
 
@@ -123,7 +123,7 @@ Node::Node(const NodeOptions& options, const Executors& executors, Clock* clock,
              options.space.directories.empty() ? nullptr : storage->file_system, &store(),
              &proposer_,
              [this](SpaceNews news) {
-               transport_.WithholdPriority(IsUnfitToLead(space_, *repair_));
+               transport_.WithholdPriority(WouldHandOver(space_, *repair_));
                observers_.Notify(&NodeObserver::OnSpaceNews, news);
              }),
       integrity_(IntegrityOptionsOf(options, storage->recovered.state_lost), lane_, peers, &store(),
@@ -158,7 +158,7 @@ Node::Node(const NodeOptions& options, const Executors& executors, Clock* clock,
       .integrity = &integrity_,
       .set_replacing = [this](bool replacing) { SetReplacing(replacing); },
       .transfer_leadership = [this](raft::NodeId to) { replica_.Transfer(to); },
-      .corrupt_changed = [this] { transport_.WithholdPriority(IsUnfitToLead(space_, *repair_)); },
+      .corrupt_changed = [this] { transport_.WithholdPriority(WouldHandOver(space_, *repair_)); },
       .log =
           [this](std::string_view line) { observers_.Notify(&NodeObserver::OnCorruption, line); }});
   store().lessor().CountKeys();
@@ -317,7 +317,7 @@ void Node::OnSnapshotSent(Duration elapsed) {
 
 void Node::OnWarning(std::string_view line) { observers_.Notify(&NodeObserver::OnWarning, line); }
 
-bool Node::IsUnfitToLead() const { return fenced() || space_.low() || repair_->corrupt(); }
+bool Node::IsUnfitToLead() const { return fenced() || WouldHandOver(space_, *repair_); }
 
 bool Node::IsReadReplica(raft::NodeId member) const {
   return storage_->store->roster().replicas.contains(member.value());
