@@ -163,7 +163,7 @@ class SlowWatchersTest : public testing::Test {
  protected:
   static WorldOptions NarrowWindows() {
     WorldOptions options;
-    options.network.delay_min = options.network.delay_max = Milliseconds(20);
+    options.network.delay_min = options.network.delay_max = Milliseconds(100);
     options.member.call_window_bytes = 64;
     options.member.store.watch.catch_up_revisions_max = 1;
     options.member.store.watch.response_bytes_max = 200;

@@ -22,7 +22,7 @@ conclave_add_test(sim_same_trace LABELS sim load full COMMAND ${simulate} --seed
 conclave_add_test(sim_canary LABELS sim load covered COMMAND ${kill_mutants} --seeds 200
   --mutant log-released-before-flush --mutant value-file-removed-early --mutant vote-cleared-on-step-down --mutant read-before-applied
   --mutant event-lost-on-sync --mutant compares-answered-locally --mutant repair-not-verified --mutant scrub-skips-values
-  --mutant large-delete-keeps-cache --mutant returned-key-ignored
+  --mutant large-delete-keeps-cache --mutant returned-key-ignored --mutant replaced-store-stays-corrupt
   --mutant reset-keeps-conflict --mutant damaged-records-skipped --mutant second-change-early
   --mutant replica-skips-read-index --mutant replica-raises-no-space --mutant minority-raises-no-space
   --mutant stall-of-all-disks-deposes --mutant stall-of-all-disks-exits --mutant takeover-without-trial --mutant large-message-is-silence
