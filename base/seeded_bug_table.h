@@ -127,6 +127,7 @@
   BUG(kLargeMessageIsSilence, 283, "a leader counts as silent while its large message arrives", "restraint: election") \
   BUG(kBadLinksEndured, 284, "a leader with lossy or narrow links stays", "restraint: fault ignored") \
   BUG(kEarlyCampaignDeposes, 285, "restarted followers elect a leader before their distant leader reconnects", "restraint: election") \
+  BUG(kBusyLeaderReplaced, 286, "a leader hands over for late pings that its own load causes", "restraint: election") \
   /* Machines. */ \
   BUG(kWipedMemberVotes, 94, "a machine that lost its disk goes on as if it had never said anything", "raft: one vote per term") \
   /* Leader priority. */ \

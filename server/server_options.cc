@@ -69,7 +69,8 @@ NodeOptions NodeOptionsOf(const ServerConfig& config, const DataDir& data_dir, u
   options.zone = config.zone;
   options.client_urls = ToStrings(config.advertise_client_urls);
   options.log_watchdog.directory = data_dir.wal();
-  for (Duration* wait : {&options.log_watchdog.stall_max, &options.flow.leader_stall_max}) {
+  for (Duration* wait : {&options.log_watchdog.stall_max, &options.flow.leader_stall_max,
+                         &options.snapshot_fetcher.call_timeout}) {
     *wait = NetworkWait(*wait, options.core.election_timeout);
   }
   options.space.directories = {data_dir.wal(), data_dir.db()};

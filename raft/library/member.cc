@@ -29,7 +29,8 @@ server::ReplicaOptions ReplicaOptionsOf(const Host& host) {
   replica.core.heartbeat_interval = replica.core.election_timeout / 10;
   replica.core.tail_entries_max = std::min(replica.core.tail_entries_max, options.snapshot_every);
   replica.log_keeper = {.entries_max = UINT64_MAX, .bytes_max = SIZE_MAX};  // see SnapshotSaver
-  for (Duration* wait : {&replica.log_watchdog.stall_max, &replica.flow.leader_stall_max}) {
+  for (Duration* wait : {&replica.log_watchdog.stall_max, &replica.flow.leader_stall_max,
+                         &replica.snapshot_fetcher.call_timeout}) {
     *wait = server::NetworkWait(*wait, options.election_timeout);
   }
   replica.log_watchdog.directory = options.directory;

@@ -139,7 +139,8 @@ void Takeover::FinishTrial(const Trial& trial, const HealthAnswers& answers) {
 
 void Takeover::OnRequest(raft::NodeId to, raft::Term term) {
   const raft::CoreStatus status = parts_.core->Status();
-  if (report_.is_busy || status.term != term || status.transferee != raft::kNoNode) return;
+  const bool is_busy = report_.is_busy && !SEEDED_BUG(kBusyLeaderReplaced);
+  if (is_busy || status.term != term || status.transferee != raft::kNoNode) return;
   parts_.raft_stage->Transfer(to);
 }
 

@@ -85,7 +85,8 @@ class HealthyRun {
     const std::vector<std::pair<const char*, Episode>> episodes = {
         {"import", &HealthyRun::Import},           {"all-disks-stall", &HealthyRun::StallAllDisks},
         {"slow-disks", &HealthyRun::SlowAllDisks}, {"burst", &HealthyRun::Burst},
-        {"slow-client", &HealthyRun::SlowClient},  {"restart", &HealthyRun::RestartFollowers}};
+        {"slow-client", &HealthyRun::SlowClient},  {"busy-leader", &HealthyRun::BusyLeader},
+        {"restart", &HealthyRun::RestartFollowers}};
     for (int i = 0; i < kEpisodes && IsSound(); ++i) {
       const auto& [name, episode] = episodes[random_.Below(episodes.size())];
       Begin(name);
@@ -188,7 +189,7 @@ class HealthyRun {
     }
     RunFor(18 * election_);
     ShapeLinks(nullptr, {});
-    has_imported_ = true;
+    may_rest_ = true;
   }
 
   // Shared storage fails over. The disks notice that, and its end, at slightly different times.
@@ -225,6 +226,17 @@ class HealthyRun {
       Spawn(Write(NewSession(i % world_.size()), 4 << 10, Now(), /*must_succeed=*/true));
     }
     RunFor(3 * election_);
+  }
+
+  // Its main event loop is blocked most of the time, so its pings are late on healthy links.
+  void BusyLeader() {
+    for (const Instant end = Now() + 15 * election_; Now() < end && leader_->running();) {
+      leader_->lane().Pause();
+      RunFor(Percent(random_, election_, 20, 40));
+      leader_->lane().Resume();
+      RunFor(election_ / 20);
+    }
+    may_rest_ = true;
   }
 
   void SlowClient() {
@@ -293,7 +305,7 @@ class HealthyRun {
       case 2:
         Begin("lossy-leader");
         ShapeLinks(leader_, {.retransmitted_permille = 200, .retransmission = election_ / 4});
-        return ExpectNewLeader(has_imported_ ? 100 * election_ : 40 * election_);
+        return ExpectNewLeader(may_rest_ ? 100 * election_ : 40 * election_);
       default:
         return NarrowLeader();
     }
@@ -320,7 +332,7 @@ class HealthyRun {
     ShapeLinks(leader_, {.bytes_per_second = kBytesPerSecond});
     const Duration queue = Percent(random_, election_, 50, 400);
     const size_t bytes = kBytesPerSecond * ToMilliseconds(queue) / 1000 / 4;
-    const Duration limit = has_imported_ ? 80 * election_ : 20 * election_;
+    const Duration limit = may_rest_ ? 80 * election_ : 20 * election_;
     for (int i = 0; i < 4; ++i) {
       Spawn(WriteWhileLeaderStays(NewSession(leader_->position()), bytes));
     }
@@ -415,7 +427,7 @@ class HealthyRun {
   std::unique_ptr<WatchStream> watch_;
   bool watch_canceled_ = false;
   bool loading_ = true;
-  bool has_imported_ = false;  // so followers may be resting after their trials
+  bool may_rest_ = false;  // followers may be resting after a trial (takeover.h)
   Member* leader_ = nullptr;
   raft::Term term_;
   RunResult result_;

@@ -56,8 +56,11 @@ void MemberLinks::Ping(raft::NodeId peer) {
     const auto links = alive.lock();
     if (links != nullptr) (*links)->monitor_.OnPong(peer, sent, (*links)->lane_->Now());
   };
-  world_->network().Send(own, other, Carriage::kOnce, [world = world_, peer, own, other, pong] {
-    if (!world->member(peer).silent()) world->network().Send(other, own, Carriage::kOnce, pong);
+  const auto answer = [world = world_, own, other, pong] {
+    world->network().Send(other, own, Carriage::kOnce, pong);
+  };
+  world_->network().Send(own, other, Carriage::kOnce, [world = world_, peer, answer] {
+    if (!world->member(peer).silent()) world->member(peer).lane().Deliver(answer);
   });
 }
 
