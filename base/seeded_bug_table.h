@@ -120,14 +120,6 @@
   BUG(kMatchingLogDropped, 91, "a snapshot takes the place of a log that holds more", "raft: durability") \
   BUG(kLostEntriesForgotten, 92, "a member that lost entries votes as if it had never held them", "raft: leader completeness") \
   BUG(kDiskStallIgnored, 93, "a leader whose disk stalls goes on to lead", "restraint: fault ignored; liveness: a stalled leader leads on") \
-  /* Safeguards in a healthy cluster. */ \
-  BUG(kStallOfAllDisksDeposes, 280, "a leader whose disk stalls steps down although all disks stall", "restraint: election") \
-  BUG(kStallOfAllDisksExits, 281, "a member whose disk hangs exits although all disks hang", "restraint: exit") \
-  BUG(kTakeoverWithoutTrial, 282, "a follower replaces a leader whose links an import has filled", "restraint: election") \
-  BUG(kLargeMessageIsSilence, 283, "a leader counts as silent while its large message arrives", "restraint: election") \
-  BUG(kBadLinksEndured, 284, "a leader with lossy or narrow links stays", "restraint: fault ignored") \
-  BUG(kEarlyCampaignDeposes, 285, "restarted followers elect a leader before their distant leader reconnects", "restraint: election") \
-  BUG(kBusyLeaderReplaced, 286, "a leader hands over for late pings that its own load causes", "restraint: election") \
   /* Machines. */ \
   BUG(kWipedMemberVotes, 94, "a machine that lost its disk goes on as if it had never said anything", "raft: one vote per term") \
   /* Leader priority. */ \
@@ -311,7 +303,15 @@
   BUG(kReplacementRepeatedAtOnce, 273, "a member keeps fetching a snapshot that has a returned key", "unit test: jepsen-style-tests/simulator/runner/safeguards_test.cc") \
   BUG(kKeyCheckHeldByCompaction, 274, "a slow compaction delays the check of the keys twentyfold", "unit test: jepsen-style-tests/simulator/runner/safeguards_test.cc") \
   /* Ranges of the latest revision. */ \
-  BUG(kLatestRangeCompacted, 275, "a range without a revision fails as compacted", "unit test: server/api/kv/range_seeded_bugs_test.cc")
+  BUG(kLatestRangeCompacted, 275, "a range without a revision fails as compacted", "unit test: server/api/kv/range_seeded_bugs_test.cc") \
+  /* Safeguards in a healthy cluster. */ \
+  BUG(kStallOfAllDisksDeposes, 280, "a leader whose disk stalls steps down although all disks stall", "restraint: election") \
+  BUG(kStallOfAllDisksExits, 281, "a member whose disk hangs exits although all disks hang", "restraint: exit") \
+  BUG(kTakeoverWithoutTrial, 282, "a follower replaces a leader whose links an import has filled", "restraint: election") \
+  BUG(kLargeMessageIsSilence, 283, "a leader counts as silent while its large message arrives", "restraint: election") \
+  BUG(kBadLinksEndured, 284, "a leader with lossy or narrow links stays", "restraint: fault ignored") \
+  BUG(kEarlyCampaignDeposes, 285, "restarted followers elect a leader before their distant leader reconnects", "restraint: election") \
+  BUG(kBusyLeaderReplaced, 286, "a leader hands over for late pings that its own load causes", "restraint: election")
 // clang-format on
 
 namespace conclave {
