@@ -372,7 +372,12 @@ void Server::ForEachClientServer(const std::function<void(Http2Server&)>& action
   if (io_lanes_ != nullptr) io_lanes_->PostToAll(action);
 }
 
-void Server::AskClientsToReconnect(bool confirmed) {
+void Server::AskClientsToReconnect(ClientRedirect::Reason reason) {
+  if (reason == ClientRedirect::Reason::kLeasesAtRisk) {
+    Log(LogLevel::kInfo, "this member has no leader: asking lease holders to reconnect");
+    return ForEachClientServer(&Http2Server::AskLeaseHoldersToReconnect);
+  }
+  const bool confirmed = reason == ClientRedirect::Reason::kPeerHasLeader;
   Log(LogLevel::kWarn, "this member has no leader: asking its clients to use another member",
       {{"why", confirmed ? "a peer has a leader" : "a majority of the voters does not respond"}});
   ForEachClientServer(&Http2Server::AskToReconnect);

@@ -95,7 +95,7 @@ class Server : private NodeObserver {
   void EndRemoved(std::string_view who_says);
   void OnSpaceNews(SpaceNews news) override;
   void OnSheddingChanged() override;
-  void AskClientsToReconnect(bool confirmed);
+  void AskClientsToReconnect(ClientRedirect::Reason reason);
   void ForEachClientServer(const std::function<void(Http2Server&)>& action);
   void OnIntegrityNews(IntegrityNews news, raft::NodeId member) override;
   void OnSnapshotNews(std::string_view line) override;

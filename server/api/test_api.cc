@@ -77,7 +77,9 @@ TestApiMember::TestApiMember(TestApi* api, MemberOptions options, const Executor
       .draw_token_prefix = [n = 0]() mutable { return "token" + std::to_string(++n); },
       .certificates_name_users = true};
   options.observer = this;
-  options.ask_to_reconnect = [this](bool /*confirmed*/) { ++redirects_; };
+  options.ask_to_reconnect = [this](ClientRedirect::Reason reason) {
+    ++(reason == ClientRedirect::Reason::kLeasesAtRisk ? lease_redirects_ : redirects_);
+  };
   member_ = Member::Open(std::move(options), executors, clock, machine.storage.get(),
                          machine.transport.get(), &peers_);
 }

@@ -73,6 +73,7 @@ class TestApiMember : private NodeObserver {
   bool removed() const { return removed_; }
   // Returns how often the member has asked its clients to reconnect.
   int redirects() const { return redirects_; }
+  int lease_redirects() const { return lease_redirects_; }
 
  private:
   void OnRemoved() override { removed_ = true; }
@@ -81,6 +82,7 @@ class TestApiMember : private NodeObserver {
   std::unique_ptr<Member> member_;
   bool removed_ = false;
   int redirects_ = 0;
+  int lease_redirects_ = 0;
 };
 
 class TestApi {

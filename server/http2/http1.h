@@ -27,6 +27,8 @@ class Http1Session : public ProtocolHandler {
   bool OnInputEnd() override;
   void Drain() override;
   void AskToReconnect() override { draining_ = true; }
+  // It may, and `Connection: close` disturbs no HTTP client.
+  bool RenewsLeases() const override { return true; }
 
  private:
   // Serves what has come completely, until a handler keeps us waiting.

@@ -21,6 +21,8 @@ class ProtocolHandler {
   virtual void Drain() = 0;
   // Asks the client to send later requests on a new connection.
   virtual void AskToReconnect() {}
+  // Returns true if the connection has carried a keepalive stream.
+  virtual bool RenewsLeases() const { return false; }
 };
 
 }  // namespace conclave::server

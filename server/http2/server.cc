@@ -89,6 +89,12 @@ void Http2Server::AskToReconnect() {
   for (const auto& [key, connection] : connections_) connection->AskToReconnect();
 }
 
+void Http2Server::AskLeaseHoldersToReconnect() {
+  for (const auto& [key, connection] : connections_) {
+    if (connection->RenewsLeases()) connection->AskToReconnect();
+  }
+}
+
 void Http2Server::RejectGrpc(bool rejects) {
   rejects_grpc_ = rejects;
   if (rejects) CloseAll();

@@ -53,6 +53,8 @@ class Http2Server {
 
   // Asks all clients to reconnect (GOAWAY; `Connection: close`). Open calls continue.
   void AskToReconnect();
+  // Does the same for the connections that have renewed a lease.
+  void AskLeaseHoldersToReconnect();
   // With true, closes all connections, and from then on those of new gRPC clients.
   void RejectGrpc(bool rejects);
 

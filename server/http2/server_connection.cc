@@ -60,6 +60,10 @@ void ServerConnection::AskToReconnect() {
   if (protocol_ != nullptr) protocol_->AskToReconnect();
 }
 
+bool ServerConnection::RenewsLeases() const {
+  return protocol_ != nullptr && protocol_->RenewsLeases();
+}
+
 void ServerConnection::OnBytes(std::string_view bytes) {
   if (protocol_ != nullptr) return protocol_->OnBytes(bytes);
   first_bytes_.append(bytes);

@@ -23,6 +23,7 @@ class ServerConnection : private ConnectionHandler {
   // The server stops.
   void Drain();
   void AskToReconnect();
+  bool RenewsLeases() const;
 
  private:
   void OnBytes(std::string_view bytes) override;

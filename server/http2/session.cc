@@ -23,6 +23,8 @@ constexpr size_t kUnreadHttpReplyBytesMax = 8 << 20;
 // How long to wait for the answer to the ping that follows the notice of a GOAWAY.
 constexpr Duration kDrainPingTimeout = Seconds(1);
 
+constexpr std::string_view kKeepAliveMethod = "/etcdserverpb.Lease/LeaseKeepAlive";
+
 void AppendSetting(Http2Setting setting, uint32_t value, std::string* payload) {
   AppendUint16(static_cast<uint16_t>(setting), payload);
   AppendUint32(value, payload);
@@ -105,6 +107,8 @@ void Session::StartCall(StreamCall* call, bool input_ended) {
                                                           : absl::StatusCode::kResourceExhausted;
     call->Refuse(kHttpStatusOk, {code, "too many unread response bytes on this connection"});
   } else {
+    const Method* const method = call->headers().method();
+    renews_leases_ |= method != nullptr && method->path == kKeepAliveMethod;
     call->Start();
   }
   if (input_ended) EndInput(call);

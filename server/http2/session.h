@@ -41,6 +41,7 @@ class Session : public ProtocolHandler, private TurnEndListener {
   // still served, then the real one. Closes the connection when the last call is over.
   void Drain() override;
   void AskToReconnect() override { Drain(); }
+  bool RenewsLeases() const override { return renews_leases_; }
 
   // What follows is for the calls.
   const ServerContext& context() const { return *context_; }
@@ -204,6 +205,7 @@ class Session : public ProtocolHandler, private TurnEndListener {
   uint32_t unread_controls_ = 0;  // sent while the client was not reading
   bool stuck_ = false;            // the client does not read its socket
   bool draining_ = false;
+  bool renews_leases_ = false;
   bool goaway_sent_ = false;  // the real one
   bool goaway_seen_ = false;
   TimerId goaway_timer_ = 0;

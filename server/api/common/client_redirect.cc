@@ -11,9 +11,10 @@ namespace conclave::server {
 namespace {
 
 // In election timeouts. The first is longer than a report stays valid, and than a peer keeps a
-// leader that has failed. The second still lets a client move before a lease of 20 timeouts ends.
+// leader that has failed.
 constexpr int kTimeoutsIfConfirmed = 2;
 constexpr int kTimeoutsIfUnknown = 8;
+constexpr int kTimeoutsForKeepAlives = 3;  // as for the streams of LeaderGuard
 constexpr size_t kTrackedCallsBetweenSweeps = 64;
 
 }  // namespace
@@ -41,6 +42,11 @@ ClientRedirect::~ClientRedirect() {
 void ClientRedirect::Track(const CallRef& call, absl::AnyInvocable<bool()> prepare_end) {
   if (calls_.size() >= forget_at_) ForgetClosedCalls();
   calls_.push_back({call, node_->lane()->Now(), std::move(prepare_end)});
+}
+
+void ClientRedirect::TrackKeepAlive(const CallRef& call) {
+  Track(call);
+  calls_.back().renews_leases = true;
 }
 
 void ClientRedirect::ForgetClosedCalls() {
@@ -89,10 +95,21 @@ void ClientRedirect::Tick() {
   const bool confirmed = evidence == Evidence::kPeerHasLeader;
   const Instant since = confirmed ? outage_->confirmed_since : outage_->possible_since;
   const Duration wait = election_timeout_ * (confirmed ? kTimeoutsIfConfirmed : kTimeoutsIfUnknown);
-  if (now - since < wait) return;
+  if (now - since < wait) return MoveLeaseHolders();
   // The connections come first, so that a client opens its next call on a new one.
-  RedirectConnections(confirmed);
-  EndCallsOpenSince(now - wait);
+  RedirectConnections(confirmed ? Reason::kPeerHasLeader : Reason::kSilentMajority,
+                      outage_->of_all);
+  EndCallsOpenSince(now - wait, /*only_keepalives=*/false);
+}
+
+// A stream from before the outage is a client's permanent one, which it opens again. A newer one
+// may be a single renewal, whose caller would see an error.
+void ClientRedirect::MoveLeaseHolders() {
+  const Duration waited = node_->lane()->Now() - outage_->possible_since;
+  if (waited < kTimeoutsIfConfirmed * election_timeout_) return;
+  RedirectConnections(Reason::kLeasesAtRisk, outage_->of_lease_holders);
+  if (waited < kTimeoutsForKeepAlives * election_timeout_) return;
+  EndCallsOpenSince(outage_->possible_since - election_timeout_, /*only_keepalives=*/true);
 }
 
 void ClientRedirect::AskVoters() {
@@ -131,20 +148,20 @@ ClientRedirect::Evidence ClientRedirect::CurrentEvidence() const {
 // A client behind a load balancer reaches another member only on a new connection. It is asked
 // again, because it may come back until the balancer has noticed. The interval grows, because each
 // round costs every client a handshake.
-void ClientRedirect::RedirectConnections(bool confirmed) {
+void ClientRedirect::RedirectConnections(Reason reason, Rounds& rounds) {
   const Instant now = node_->lane()->Now();
-  if (ask_to_reconnect_ == nullptr || now < outage_->next_redirect) return;
-  const Instant first = outage_->first_redirect.value_or(now);
-  outage_->first_redirect = first;
-  outage_->next_redirect =
-      now + std::max(kTimeoutsIfConfirmed * election_timeout_, (now - first) / 2);
-  ask_to_reconnect_(confirmed);
+  if (ask_to_reconnect_ == nullptr || now < rounds.next) return;
+  const Instant first = rounds.first.value_or(now);
+  rounds = {.first = first,
+            .next = now + std::max(kTimeoutsIfConfirmed * election_timeout_, (now - first) / 2)};
+  ask_to_reconnect_(reason);
 }
 
-void ClientRedirect::EndCallsOpenSince(Instant since) {
+void ClientRedirect::EndCallsOpenSince(Instant since, bool only_keepalives) {
   std::vector<CallRef> ending;
   for (Tracked& tracked : calls_) {
     if (tracked.since > since) break;
+    if (only_keepalives && !tracked.renews_leases) continue;
     CallRef call = tracked.call.lock();
     if (call == nullptr || !call->open()) continue;
     if (tracked.prepare_end == nullptr || tracked.prepare_end()) ending.push_back(std::move(call));

@@ -4,7 +4,8 @@
 //   kPeerHasLeader  A voter reports a leader. This member is cut off, and acts after two election
 //                   timeouts.
 //   kUnknown        The silent voters could form a quorum. From here, a partition looks like a
-//                   pause of all links or a failure of those voters, so it waits for eight.
+//                   pause of all links or a failure of those voters, so it waits for eight. Leases
+//                   would expire by then, so it moves their holders after two.
 //   kNoQuorum       So many voters report no leader that the others cannot have one. It never acts.
 //
 // It then asks all connections to reconnect, and ends the tracked calls with Unavailable. On the
@@ -37,8 +38,13 @@ absl::Status ErrQuarantined(const Call& call);
 
 class ClientRedirect {
  public:
-  // Asks the client connections to reconnect. The argument is true if a peer has reported a leader.
-  using AskToReconnect = std::function<void(bool confirmed)>;
+  enum class Reason : uint8_t {
+    kPeerHasLeader,
+    kSilentMajority,
+    kLeasesAtRisk,  // concerns only the connections that have renewed a lease
+  };
+  // Asks the client connections to reconnect.
+  using AskToReconnect = std::function<void(Reason reason)>;
 
   // No leader is known yet. `ask_to_reconnect` may be null. Nothing is owned.
   ClientRedirect(Node* node, PeerCalls* peers, AskToReconnect ask_to_reconnect);
@@ -50,6 +56,9 @@ class ClientRedirect {
   // call. A new call gets as much time as the others had, so that clients do not retry in a loop.
   void Track(const CallRef& call, absl::AnyInvocable<bool()> prepare_end = nullptr);
 
+  // Like Track, for a keepalive stream.
+  void TrackKeepAlive(const CallRef& call);
+
   // Starts or stops asking the peers.
   void OnRoleChange(const raft::RoleChange& change);
 
@@ -59,18 +68,24 @@ class ClientRedirect {
     Instant received;
     bool has_leader = false;
   };
+  // The requests to reconnect of one outage.
+  struct Rounds {
+    std::optional<Instant> first = {};
+    Instant next = {};
+  };
   // The time since this member last had a leader.
   struct Outage {
     std::map<raft::NodeId, Report> reports = {};
     Instant possible_since = {};   // the last time with kNoQuorum, or the start
     Instant confirmed_since = {};  // the last time without kPeerHasLeader, or the start
-    std::optional<Instant> first_redirect = {};
-    Instant next_redirect = {};
+    Rounds of_all = {};
+    Rounds of_lease_holders = {};
   };
   struct Tracked {
     std::weak_ptr<Call> call;
     Instant since;
     absl::AnyInvocable<bool()> prepare_end;
+    bool renews_leases = false;
   };
 
   void BeginOutage();
@@ -78,8 +93,9 @@ class ClientRedirect {
   void Tick();
   void AskVoters();
   Evidence CurrentEvidence() const;
-  void RedirectConnections(bool confirmed);
-  void EndCallsOpenSince(Instant since);
+  void MoveLeaseHolders();
+  void RedirectConnections(Reason reason, Rounds& rounds);
+  void EndCallsOpenSince(Instant since, bool only_keepalives);
   void ForgetClosedCalls();
 
   Node* const node_;

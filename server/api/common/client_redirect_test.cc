@@ -19,6 +19,7 @@ using Stream = std::shared_ptr<FakeCall>;
 
 constexpr int64_t kHolderLease = 0x1f;
 constexpr int64_t kWaiterLease = 0x2f;
+constexpr char kKeepAlive[] = "/etcdserverpb.Lease/LeaseKeepAlive";
 
 TestApi::Metadata GoClient() { return {{"client-api-version", "3.7"}}; }
 
@@ -39,8 +40,8 @@ class ClientRedirectTest : public testing::Test {
     lock.set_name("lock");
     lock.set_lease(kWaiterLease);
     movable_ = {Watch("config", GoClient()), Watch("lock/1f"),
-                api_.Start(member_, "/etcdserverpb.Lease/LeaseKeepAlive"),
                 api_.Start(member_, "/v3lockpb.Lock/Lock", lock.SerializeAsString())};
+    keepalive_ = api_.Start(member_, kKeepAlive);
     api_.Run(Seconds(20));
   }
 
@@ -70,6 +71,7 @@ class ClientRedirectTest : public testing::Test {
   }
   void ExpectRedirected() {
     EXPECT_GT(redirects(), 0);
+    EXPECT_TRUE(EndedResumably(keepalive_));
     for (size_t i = 0; i < movable_.size(); ++i) EXPECT_TRUE(EndedResumably(movable_[i])) << i;
   }
   int redirects() { return api_.member(member_).redirects(); }
@@ -77,6 +79,7 @@ class ClientRedirectTest : public testing::Test {
   TestApi api_;
   const size_t member_ = api_.follower();
   std::vector<Stream> movable_;
+  Stream keepalive_;
 };
 
 TEST_F(ClientRedirectTest, ActsSoonIfAPeerHasALeader) {
@@ -96,7 +99,26 @@ TEST_F(ClientRedirectTest, ActsLaterIfAMajorityIsSilent) {
   ExpectRedirected();
 }
 
-TEST_F(ClientRedirectTest, PausesOfAllLinksEndNothing) {
+TEST_F(ClientRedirectTest, MovesLeaseHoldersBeforeTheirLeasesExpire) {
+  Isolate();
+  const Stream single_renewal = api_.Start(member_, kKeepAlive);
+  api_.Run(Milliseconds(2100));
+  EXPECT_EQ(api_.member(member_).lease_redirects(), 1);
+  EXPECT_TRUE(keepalive_->open()) << "its client must have a new connection first";
+  api_.Run(Seconds(1));
+  EXPECT_TRUE(EndedResumably(keepalive_));
+  EXPECT_TRUE(single_renewal->open());
+  ExpectLeftAlone();
+}
+
+TEST_F(ClientRedirectTest, AnElectionMovesNoLeaseHolder) {
+  api_.cluster().Isolate(api_.leader());
+  api_.Run(Seconds(20));
+  EXPECT_EQ(api_.member(member_).lease_redirects(), 0);
+  EXPECT_TRUE(keepalive_->open());
+}
+
+TEST_F(ClientRedirectTest, PausesOfAllLinksEndNoWatchOrLock) {
   for (int pause = 0; pause < 5; ++pause) {
     for (size_t i = 0; i < 3; ++i) api_.cluster().Isolate(i);
     api_.Run(Seconds(8));
@@ -182,6 +204,8 @@ TEST_F(FiveVotersRedirectTest, NeverActsWhileAMajorityReportsNoLeader) {
   RunUntilLeaderless();
   api_.Run(Seconds(120));
   ExpectLeftAlone();
+  EXPECT_EQ(api_.member(member_).lease_redirects(), 0);
+  EXPECT_TRUE(keepalive_->open());
 }
 
 }  // namespace

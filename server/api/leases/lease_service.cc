@@ -248,7 +248,7 @@ void AddLeaseService(DispatchTable& table, const ApiContext& context) {
          std::string_view) { TimeToLive(c, call, request, *c.lease_keeper); });
   AddStream<LeaseKeepAliveRequest>(
       table, kKeepAlivePath, context, [](const ApiContext& c, const CallRef& call) {
-        c.client_redirect->Track(call);  // no lease can be renewed without a leader
+        c.client_redirect->TrackKeepAlive(call);  // no lease can be renewed without a leader
         call->SetHandler(
             std::make_unique<SharedKeepAlive>(std::make_shared<KeepAliveCall>(c, call)));
       });
