@@ -48,6 +48,8 @@ struct CallPeer {
   // Two spellings of the subject in the form of RFC 2253: by OpenSSL and by Java.
   std::string certificate_subject = {};
   std::string certificate_java_subject = {};
+  // The connection has granted or renewed a lease. Only the main event loop uses this.
+  mutable bool uses_leases = false;
 };
 
 class Call;

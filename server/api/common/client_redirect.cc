@@ -47,6 +47,7 @@ void ClientRedirect::Track(const CallRef& call, absl::AnyInvocable<bool()> prepa
 void ClientRedirect::TrackKeepAlive(const CallRef& call) {
   Track(call);
   calls_.back().renews_leases = true;
+  call->peer().uses_leases = true;
 }
 
 void ClientRedirect::ForgetClosedCalls() {

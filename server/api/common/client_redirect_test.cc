@@ -48,6 +48,7 @@ class ClientRedirectTest : public testing::Test {
   Stream Watch(const std::string& key, const TestApi::Metadata& metadata = {},
                int64_t start_revision = 0) {
     Stream stream = api_.Start(member_, "/etcdserverpb.Watch/Watch", {}, metadata);
+    stream->peer().uses_leases = true;
     etcdserverpb::WatchRequest request;
     request.mutable_create_request()->set_key(key);
     request.mutable_create_request()->set_start_revision(start_revision);
@@ -130,7 +131,9 @@ TEST_F(ClientRedirectTest, PausesOfAllLinksEndNoWatchOrLock) {
 }
 
 TEST_F(ClientRedirectTest, AWatchThatWouldNotResumeStaysAndCatchesUp) {
-  const std::vector<Stream> staying = {Watch("config"), Watch("lock/1f/x"), Watch("jobs/77")};
+  const std::vector<Stream> staying = {Watch("config"), Watch("lock/1f/x"), Watch("jobs/77"),
+                                       Watch("lock/1f")};
+  staying.back()->peer().uses_leases = false;  // an observer
   Isolate();
   api_.Run(Seconds(120));
   for (const Stream& stream : staying) EXPECT_TRUE(stream->open());

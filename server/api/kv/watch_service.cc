@@ -158,6 +158,7 @@ class WatchCall : public StreamHandler, private kv::WatchSink {
   // Returns true if the client watches the key of a candidate, as the next one in the queue does.
   // If it renewed its lease elsewhere, it would get the lock without noticing, and block the queue.
   bool WaitsInQueue() const {
+    if (!call_->peer().uses_leases) return false;  // it only observes, as service discovery does
     const kv::Lessor& lessor = context_.node->store().lessor();
     const auto may_exist = [&](int64_t lease) { return client_is_ahead_ || lessor.Exists(lease); };
     return stream_->WatchesAny([&](const kv::KeyRange& range) {

@@ -32,6 +32,7 @@ void Grant(const ApiContext& context, const CallRef& call, LeaseGrantRequest& re
   const int64_t min_ttl = kv::MinLeaseTtlSeconds(core.election_timeout, core.heartbeat_interval);
   if (request.ttl() < min_ttl) request.set_ttl(min_ttl);
   if (request.id() == 0) request.set_id(context.node->leases().DrawId());
+  call->peer().uses_leases = true;
   ProposeOnceAndReply<LeaseGrantResponse>(context, call, kv::CommandKind::kLeaseGrant,
                                           request.SerializeAsString(), as_sent);
 }
