@@ -160,6 +160,17 @@ void OnVoteResponse(CoreState& state, NodeId from, Term term, const VoteResponse
   CountVote(state, from, response.granted);
 }
 
+void AllowTimeForSlowVoters(CoreState& state, WriteId write) {
+  CHECK(state.disk_moved <= state.now);
+  const Candidate* candidate = state.candidate();
+  if (candidate == nullptr || candidate->pre_vote || write != candidate->own_vote) return;
+  const Duration took = state.now - state.disk_moved;
+  if (took <= state.config.election_timeout / 2) return;
+  ResetElectionTimer(state);
+  // After a stall that has ended, the others are fast again.
+  state.election_at += std::min(took, 2 * state.config.election_timeout);
+}
+
 void CountOwnVote(CoreState& state, WriteId write) {
   CHECK(write <= state.last_write);
   const Candidate* candidate = state.candidate();

@@ -26,6 +26,10 @@ void StartElection(CoreState& state, bool transfer);
 // `term` is the response's: our own, or for a granted pre-vote the one it was asked for.
 void OnVoteResponse(CoreState& state, NodeId from, Term term, const VoteResponse& response);
 
+// Extends the election if this candidate's own vote has needed long to become durable with `write`.
+// The other voters probably need as long. Must precede OnAppended.
+void AllowTimeForSlowVoters(CoreState& state, WriteId write);
+
 // `write` and all before it are durable. A candidate's vote for itself counts from then on.
 void CountOwnVote(CoreState& state, WriteId write);
 

@@ -246,8 +246,26 @@ TEST_F(ClassicalBugTest, ALeaderHandsOverIfOnlyTheOtherDisksRecover) {
     c.Elect(k1);
     c.Propose(k1, "x");
     RunWithDisks(c, Seconds(15), {});
-    RunWithDisks(c, Milliseconds(1300), {k2, k3});
+    RunWithDisks(c, Milliseconds(1500), {k2, k3});
     c.Expect(c.Leader() == k2 || c.Leader() == k3, "a follower leads");
+  });
+}
+
+TEST_F(ClassicalBugTest, AStalledLeaderStaysIfTheOtherDisksAreTooSlowForAnElection) {
+  ExpectHarmless([](DrivenCluster& c) {
+    c.Elect(k1);
+    c.Propose(k1, "x");
+    RunWithDisks(c, Milliseconds(200), {k2, k3});
+    for (int probe = 0; probe < 5; ++probe) {
+      const LogIndex last = c.status(k1).last_index;
+      for (int step = 0; step < 60 && c.status(k1).last_index == last; ++step) {
+        RunWithDisks(c, Milliseconds(50), {});
+      }
+      RunWithDisks(c, Milliseconds(1200), {});
+      RunWithDisks(c, Milliseconds(100), {k2, k3});
+      c.Expect(c.status(k1).commit == last.Next(), "the followers commit a probe");
+    }
+    c.Expect(c.Leader() == k1, "1 leads on");
   });
 }
 

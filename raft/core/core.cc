@@ -61,6 +61,7 @@ void OnReceived(CoreState& state, const Message& message) {
 }
 
 void OnDurable(CoreState& state, WriteId write) {
+  AllowTimeForSlowVoters(state, write);
   if (OnAppended(state, write)) {
     MaybeCommit(state);
     MaybeComplete(state);

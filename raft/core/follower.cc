@@ -240,6 +240,11 @@ void OnFollowerWoke(CoreState& state) {
   // Early attempts get ever more time, because a round trip may be slow.
   state.campaign_timeout = std::min(state.campaign_timeout * 5 / 4, state.config.election_timeout);
   if (CanLead(state)) return StartPreVote(state);
+  // Its requests for votes wait for the disk, so the election has not begun yet.
+  const Candidate* candidate = state.candidate();
+  const bool awaits_own_vote =
+      candidate != nullptr && !candidate->pre_vote && !candidate->votes.contains(state.config.id);
+  if (awaits_own_vote && DiskStalls(state)) return ResetElectionTimer(state);
   // Who does not campaign only stops to believe in its leader.
   SIM_REACHED("raft.follower.gave_leader_up");
   BecomeFollower(state, state.term, kNoNode);

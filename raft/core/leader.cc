@@ -46,11 +46,14 @@ void BecomeLeader(CoreState& state) {
 
 namespace {
 
-// Returns true once the other voters have committed an entry that was appended during this stall,
-// and this leader's disk has had some more time. Appends that entry if necessary.
+// Returns true once the other voters have quickly committed an entry that was appended during this
+// stall, and this leader's disk has had some more time. Appends that entry if necessary.
 bool OthersCommitWithoutDisk(CoreState& state, Leader& leader) {
   CHECK(DiskStalls(state));
-  if (leader.disk_probe.has_value()) return state.now >= leader.disk_probe->leave_at;
+  if (leader.disk_probe.has_value()) {
+    if (state.now < leader.disk_probe->decide_at) return false;
+    if (leader.disk_probe->was_fast) return true;
+  }
   // A new entry would make the log of a campaigning transferee too short.
   const Configuration& configuration = state.configuration();
   const bool alone = configuration.voters == std::vector{state.config.id} && !configuration.joint();
@@ -77,7 +80,7 @@ void LeaveForStalledDisk(CoreState& state, Leader& leader) {
 // A probe that is not committed yet also serves the next stall. Otherwise disks that need over an
 // election timeout for each write would write probes without end.
 void DropFinishedProbe(const CoreState& state, Leader& leader) {
-  if (!leader.disk_probe.has_value() || leader.disk_probe->leave_at == kNever) return;
+  if (!leader.disk_probe.has_value() || leader.disk_probe->decide_at == kNever) return;
   CHECK(leader.disk_probe->index <= state.commit);
   if (!DiskStalls(state)) leader.disk_probe.reset();
 }
@@ -87,10 +90,12 @@ void DropFinishedProbe(const CoreState& state, Leader& leader) {
 void OnCommitAdvanced(const CoreState& state, Leader& leader) {
   if (!leader.disk_probe.has_value()) return;
   DiskProbe& probe = *leader.disk_probe;
-  if (probe.leave_at != kNever || state.commit < probe.index) return;
+  if (probe.decide_at != kNever || state.commit < probe.index) return;
   CHECK(probe.appended <= state.now);
+  // An election needs two syncs and two round trips within one to two election timeouts.
+  probe.was_fast = state.now - probe.appended <= state.config.election_timeout * 3 / 4;
   // If the probe took long, the other disks have stalled too, and this one may recover soon.
-  probe.leave_at =
+  probe.decide_at =
       state.now + std::clamp(state.now - probe.appended, state.config.heartbeat_interval,
                              state.config.election_timeout);
 }
@@ -121,7 +126,7 @@ Instant LeaderDeadline(const CoreState& state) {
   CHECK(leader != nullptr);
   if (leader->peers.empty()) return kNever;  // nobody to keep in touch with
   Instant stall = leader->must_go ? kNever : StallDeadline(state);
-  if (leader->disk_probe.has_value()) stall = std::max(stall, leader->disk_probe->leave_at);
+  if (leader->disk_probe.has_value()) stall = std::max(stall, leader->disk_probe->decide_at);
   // Once it has come the heartbeats are soon enough to look again.
   return std::min({leader->heartbeat_at, leader->transfer_deadline, QuorumDeadline(state),
                    stall > state.now ? stall : kNever});

@@ -83,7 +83,10 @@ struct Peer {
 struct DiskProbe {
   LogIndex index;
   Instant appended{};
-  Instant leave_at = kNever;  // set once it is committed
+  // Once it is committed, the leader waits until `decide_at`. It then hands over if the others were
+  // fast enough to win an election, and otherwise probes again.
+  Instant decide_at = kNever;
+  bool was_fast = false;
   friend bool operator==(const DiskProbe&, const DiskProbe&) = default;
 };
 

@@ -36,21 +36,29 @@ void LogWatchdog::WriteStarted() {
 void LogWatchdog::WriteDone() {
   if (looks_in_vain_ >= kFirstWarningLooks) {
     hooks_.warn(fmt::format("the disk of {} responds again after {:.1f} s", options_.directory,
-                            ToSeconds(waiting_for())));
+                            ToSeconds(WaitingFor())));
+  }
+  // Writes that share a sync complete together, and only the first of them shows its duration.
+  const Instant now = lane_->Now();
+  if (done_ >= shares_sync_until_) {
+    last_write_took_ = now - moved_at_;
+    shares_sync_until_ = started_;
+  } else {
+    last_write_took_ = std::max(last_write_took_, now - moved_at_);
   }
   ++done_;
-  if (writing()) moved_at_ = lane_->Now();
+  moved_at_ = now;
   awaits_space_ = false;
   looks_in_vain_ = 0;
   looks_alone_ = 0;
 }
 
-Duration LogWatchdog::waiting_for() const {
+Duration LogWatchdog::WaitingFor() const {
   return writing() ? lane_->Now() - moved_at_ : Duration::zero();
 }
 
 Duration LogWatchdog::hung_for() const {
-  return looks_in_vain_ >= kFirstWarningLooks ? waiting_for() : Duration::zero();
+  return looks_in_vain_ >= kFirstWarningLooks ? WaitingFor() : Duration::zero();
 }
 
 bool LogWatchdog::is_blocked() const { return awaits_space_ || looks_in_vain_ >= kLooksMax; }
@@ -76,7 +84,7 @@ void LogWatchdog::Look() {
   }
   if (++looks_in_vain_ % kLooksPerWarning == kFirstWarningLooks) {
     hooks_.warn(fmt::format("the disk of {} has completed no write for {:.0f} s: check the disk{}",
-                            options_.directory, ToSeconds(waiting_for()),
+                            options_.directory, ToSeconds(WaitingFor()),
                             options_.exits ? "; this member exits only if the other voters can "
                                              "continue without it"
                                            : ""));

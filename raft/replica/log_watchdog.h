@@ -7,6 +7,7 @@
 // process that was suspended has checked at most once, so it does not exit for that.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <functional>
 #include <string>
@@ -28,7 +29,7 @@ class LogWatchdog {
  public:
   using Answer = absl::AnyInvocable<void(bool others_work)>;
   struct Hooks {
-    // Finds out whether the other voters are a quorum in which no disk has been waiting for
+    // Finds out whether the other voters are a quorum in which each disk has a latency below
     // `stalled_after`. Must not call `done` after the watchdog is destroyed.
     std::function<void(Duration stalled_after, Answer done)> ask_peers;
     std::function<void(std::string_view line)> warn;
@@ -47,14 +48,15 @@ class LogWatchdog {
   // no hang. What else is short of space, on whichever disk, is no reason to endure one.
   void SetDiskFull(bool full) { disk_full_ = full; }
 
-  // Returns the time since the disk last made progress, or zero if no write is in progress.
-  Duration waiting_for() const;
-  // Like waiting_for, but zero until the watchdog has warned of a hang.
+  // Returns the duration of the latest write, or of the one in progress if that is longer.
+  Duration latency() const { return std::max(last_write_took_, WaitingFor()); }
+  // Returns for how long no write has completed, or zero until the watchdog has warned of that.
   Duration hung_for() const;
   // Returns true if a write waits for space, or has been waiting for stall_max.
   bool is_blocked() const;
 
  private:
+  Duration WaitingFor() const;
   Duration LookInterval() const;
   void LookLater();
   void Look();
@@ -69,8 +71,10 @@ class LogWatchdog {
   uint64_t done_ = 0;
   uint64_t done_at_last_look_ = 0;
   Instant moved_at_;
-  int looks_in_vain_ = 0;  // in a row
-  int looks_alone_ = 0;    // those of them at which the other disks worked
+  Duration last_write_took_{};
+  uint64_t shares_sync_until_ = 0;  // the writes up to this one may have been in the latest sync
+  int looks_in_vain_ = 0;           // in a row
+  int looks_alone_ = 0;             // those of them at which the other disks worked
   TimerId timer_ = 0;
 };
 

@@ -29,7 +29,7 @@ std::string EncodeReport(const HealthReport& report) {
   PutVarint(bytes, report.last_index.value());
   PutVarint(bytes, report.applied.value());
   PutVarint(bytes, report.backlog_bytes);
-  PutVarint(bytes, static_cast<uint64_t>(ToMilliseconds(report.disk_waiting_for)));
+  PutVarint(bytes, static_cast<uint64_t>(ToMilliseconds(report.disk_latency)));
   PutVarint(bytes, (report.can_lead ? kCanLead : 0) | (report.leader_is_late ? kLeaderIsLate : 0));
   return bytes;
 }
@@ -42,8 +42,8 @@ std::optional<HealthReport> DecodeReport(std::string_view bytes) {
   report.last_index = raft::LogIndex(reader.Varint());
   report.applied = raft::LogIndex(reader.Varint());
   report.backlog_bytes = reader.Varint();
-  const uint64_t waiting_ms = std::min<uint64_t>(reader.Varint(), UINT32_MAX);
-  report.disk_waiting_for = Milliseconds(static_cast<int64_t>(waiting_ms));
+  const uint64_t latency_ms = std::min<uint64_t>(reader.Varint(), UINT32_MAX);
+  report.disk_latency = Milliseconds(static_cast<int64_t>(latency_ms));
   const uint64_t flags = reader.Varint();
   report.can_lead = (flags & kCanLead) != 0;
   report.leader_is_late = (flags & kLeaderIsLate) != 0;

@@ -22,7 +22,7 @@ struct HealthReport {
   raft::LogIndex last_index;
   raft::LogIndex applied;
   size_t backlog_bytes = 0;
-  Duration disk_waiting_for{};  // see LogWatchdog::waiting_for
+  Duration disk_latency{};  // see LogWatchdog::latency
   bool can_lead = false;
   bool leader_is_late = false;  // see Takeover::LeaderIsLate
 };

@@ -116,7 +116,7 @@ HealthReport Replica::OwnHealth() const {
           .last_index = core_.last_index(),
           .applied = core_.applied(),
           .backlog_bytes = backlog_.bytes(),
-          .disk_waiting_for = log_watchdog_.waiting_for(),
+          .disk_latency = log_watchdog_.latency(),
           .can_lead = core_.can_lead() && !parts_.owner->IsUnfitToLead(),
           .leader_is_late = takeover_.LeaderIsLate()};
 }
@@ -127,7 +127,7 @@ void Replica::AskAboutDisks(Duration stalled_after, LogWatchdog::Answer done) {
               [this, stalled_after, done = std::move(done)](const HealthAnswers& answers) mutable {
                 std::set<raft::NodeId> working;
                 for (const auto& [peer, answer] : answers) {
-                  if (!answer.report || answer.report->disk_waiting_for < stalled_after) {
+                  if (!answer.report || answer.report->disk_latency < stalled_after) {
                     working.insert(peer);
                   }
                 }

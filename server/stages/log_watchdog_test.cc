@@ -102,6 +102,16 @@ TEST_F(LogWatchdogTest, WarnsAndWaitsWhileTheOtherDisksHangToo) {
   EXPECT_EQ(warnings_[1], "the disk of wal responds again after 20.0 s");
 }
 
+TEST_F(LogWatchdogTest, ReportsTheLatencyOfASharedSyncAfterItHasEnded) {
+  for (const Duration sync : {Duration(Milliseconds(1200)), Duration(Milliseconds(5))}) {
+    for (int write = 0; write < 3; ++write) watchdog_.WriteStarted();
+    lane_.Advance(sync);
+    for (int write = 0; write < 3; ++write) watchdog_.WriteDone();
+    lane_.Advance(Seconds(5));
+    EXPECT_EQ(watchdog_.latency(), sync);
+  }
+}
+
 TEST_F(LogWatchdogDeathTest, CountsFromTheRecoveryOfTheOtherDisks) {
   others_work_ = false;
   watchdog_.WriteStarted();

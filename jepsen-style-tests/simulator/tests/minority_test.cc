@@ -185,6 +185,18 @@ TEST_F(MinorityFixture, AShortLeaderHandsOverOnceAndStillServes) {
   EXPECT_EQ(first().node().core().term(), term.Next());
 }
 
+TEST_F(MinorityFixture, MembersWhoseSyncsOutlastTheElectionTimeoutElectALeader) {
+  for (size_t i = 0; i < world().size(); ++i) {
+    world().member(i).disk().SetOptions(
+        {.sync_min = Milliseconds(1500), .sync_max = Milliseconds(1600)});
+  }
+  world().EndMember(first().position(), EndOfProcess::kKill);
+  ASSERT_TRUE(RunUntil([&] { return world().leader() != nullptr; }, Seconds(60)));
+  const Member* const leader = world().leader();
+  Run(Seconds(60));
+  EXPECT_EQ(world().leader(), leader);
+}
+
 TEST_F(MinorityFixture, AMemberThatCannotAppendStallsWithoutExiting) {
   const int64_t started_ns = first().started_ns();
   Begin("FullCopyOnWriteDisk", 0);

@@ -200,8 +200,8 @@ void World::CheckCrashImages(Member& member) {
   });
 }
 
-// A leader whose disk stalls notices after an election timeout. Once the others have committed its
-// log without it, it waits one more at most, and has another one to hand over.
+// A leader whose probe has shown that only its own disk stalls waits for less than an election
+// timeout, and has another one to hand over. The runs without faults check that it probes.
 void World::CheckStall(Member& member) {
   LeaderWrite& at = leader_writes_[member.position()];
   const Instant now = scheduler_.Now();
@@ -209,24 +209,19 @@ void World::CheckStall(Member& member) {
   const Duration election = options_.member.node.core.election_timeout;
   const std::optional<raft::WriteId> write = invariants_.OldestWrite(member.id());
   const bool stood_still = now - std::exchange(at.last_event, now) > election / 4;
-  const bool may_go = core.leading() && core.configuration().voters.size() > 1;
-  // It does not probe the other disks during a transfer that a client has asked for.
-  const bool probe_waits =
-      may_go && !at.committed && core.state().leader()->transferee != raft::kNoNode;
-  if (stood_still || !may_go || probe_waits || write != at.write) {
-    at = {.write = write, .since = now, .last_event = now};
+  const raft::Leader* const leader = core.state().leader();
+  const bool may_go = leader != nullptr && core.configuration().voters.size() > 1 &&
+                      leader->disk_probe.has_value() && leader->disk_probe->was_fast;
+  if (stood_still || !may_go || write != at.write) {
+    at.write = write;
+    at.since = now;
   }
-  if (!write.has_value() || now - at.since < election * 3 / 2) return;
-  if (!at.noted) at.noted = core.last_index();
-  if (!at.committed && core.commit() >= *at.noted && core.commit() > core.durable()) {
-    at.committed = now;
-  }
-  if (!at.committed || now - *at.committed <= 2 * election + Seconds(1)) return;
+  if (!write.has_value() || now - at.since <= 3 * election + Seconds(1)) return;
   Report(
       fmt::format("liveness: a stalled leader leads on: {} leads with write {} on its way since "
                   "{:.3f}",
                   member.name(), write->value(), ToSeconds(at.since - Instant{})));
-  at.committed = now;
+  at.since = now;
 }
 
 // Whoever fetches a snapshot here will go on from the log after it.

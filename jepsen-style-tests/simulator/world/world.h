@@ -287,9 +287,6 @@ class World : public StoreObserver, public Site {
     std::optional<raft::WriteId> write = {};
     Instant since{};
     Instant last_event{};
-    // The end of its log once the write has stalled, and when the others had committed that.
-    std::optional<raft::LogIndex> noted = {};
-    std::optional<Instant> committed = {};
   };
   std::map<size_t, LeaderWrite> leader_writes_;
   std::optional<raft::NodeId> diverging_;
