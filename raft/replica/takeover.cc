@@ -4,7 +4,7 @@
 
 #include <algorithm>
 #include <cstdint>
-#include <tuple>
+#include <utility>
 
 #include "base/probe.h"
 #include "base/seeded_bug.h"
@@ -25,10 +25,16 @@ constexpr uint64_t kTrialBytesMax = 1 << 20;
 // By this factor the trial must be faster than all links of the leader together.
 constexpr uint64_t kSpeedUpMin = 3;
 
+// The small calls of a trial. The lower number is enough after an election timeout.
+constexpr int kTrialCallsMin = 200;
+constexpr int kTrialCallsMax = 1000;
+// TCP needs at most this many to send kTrialBytesMax on an idle connection.
+constexpr int kSlowStartRoundTrips = 8;
+
 // In election timeouts.
 constexpr int kRestMin = 2;
 constexpr int kRestMax = 64;
-constexpr int kPriorityIgnoredFor = 600;
+constexpr int kReplacedFor = 600;
 
 }  // namespace
 
@@ -38,21 +44,30 @@ void Takeover::OnLinks(const LinkReport& report) {
   std::erase_if(replaced_until_, [&](const auto& entry) {
     const auto link = report.links.find(entry.first);
     return link == report.links.end() ||
-           (now >= entry.second && link->second.late_pings <= kGoodLinkPingsMax);
+           (now >= entry.second && link->second.unsteady_pings <= kGoodLinkPingsMax);
   });
   const LinkQuality* const link = LeaderLink();
+  if (link == nullptr || link->late_pings < kConfirmingPings) has_passed_ = false;
   if (link == nullptr || link->late_pings < kBadLinkPings || !LeaderIsLate()) return;
-  if (now < rest_until_ || SEEDED_BUG(kBadLinksEndured)) return;
+  const bool has_worsened = has_passed_ && link->current >= parts_.election_timeout;
+  if ((now < rest_until_ && !has_worsened) || SEEDED_BUG(kBadLinksEndured)) return;
   const std::set<raft::NodeId> peers = BetterConnected(*link);
   std::set<raft::NodeId> quorum = peers;
   quorum.insert(parts_.member);
   if (!parts_.health->IsQuorum(quorum) || !parts_.health->OwnReport().can_lead) return;
   SIM_REACHED("stages.takeover.trial");
   Rest();
-  const Trial trial = PlanTrial(*link);
+  Trial trial = PlanTrial(*link);
+  trial.follows_pass = std::exchange(has_passed_, false);
+  Call(trial, peers);
+}
+
+void Takeover::Call(const Trial& trial, const std::set<raft::NodeId>& peers) {
   parts_.health->Ask(
-      {.peers = peers, .timeout = parts_.election_timeout, .padding_bytes = trial.bytes},
-      [this, trial](const HealthAnswers& answers) { FinishTrial(trial, answers); });
+      {.peers = peers,
+       .timeout = parts_.election_timeout,
+       .padding_bytes = trial.calls == 0 ? trial.bytes : 0},
+      [this, trial](const HealthAnswers& answers) { ContinueTrial(trial, answers); });
 }
 
 const LinkQuality* Takeover::LeaderLink() const {
@@ -63,16 +78,16 @@ const LinkQuality* Takeover::LeaderLink() const {
 bool Takeover::LeaderIsLate() const {
   const LinkQuality* const link = LeaderLink();
   return link != nullptr && !report_.is_busy && link->recently_late &&
-         link->late_pings >= kConfirmingPings;
+         link->late_pings >= kConfirmingPings && parts_.executor->Now() >= abstains_until_;
 }
 
 std::set<raft::NodeId> Takeover::BetterConnected(const LinkQuality& leader_link) const {
   std::set<raft::NodeId> better;
   for (const raft::NodeId voter : parts_.health->OtherVoters()) {
     const auto found = report_.links.find(voter);
-    if (found == report_.links.end()) continue;
+    if (found == report_.links.end() || voter == parts_.role->leader) continue;
     const LinkQuality& link = found->second;
-    const bool is_good = link.pings == kLinkWindowPings && link.late_pings <= kGoodLinkPingsMax;
+    const bool is_good = link.pings == kLinkWindowPings && link.unsteady_pings <= kGoodLinkPingsMax;
     if (is_good && link.mean * 3 / 2 < leader_link.mean) better.insert(voter);
   }
   return better;
@@ -91,7 +106,8 @@ Takeover::Trial Takeover::PlanTrial(const LinkQuality& leader_link) const {
   return {.role = *parts_.role,
           .leader_link = leader_link,
           .bytes = bytes,
-          .limit = parts_.election_timeout * static_cast<int64_t>(permille) / 1000};
+          .limit = parts_.election_timeout * static_cast<int64_t>(permille) / 1000,
+          .ends = parts_.executor->Now() + parts_.election_timeout};
 }
 
 void Takeover::Rest() {
@@ -102,46 +118,72 @@ void Takeover::Rest() {
   rest_until_ = now + rest_;
 }
 
-void Takeover::FinishTrial(const Trial& trial, const HealthAnswers& answers) {
+void Takeover::ContinueTrial(Trial trial, const HealthAnswers& answers) {
   if (*parts_.role != trial.role) return;
-  std::set<raft::NodeId> supporters = {parts_.member};
-  bool has_best_log = true;
+  const Duration limit = trial.calls == 0 ? trial.limit : parts_.election_timeout / 10;
+  std::set<raft::NodeId> supporters;
+  std::set<raft::NodeId> responders;
+  bool in_slow_start = false;
   for (const auto& [peer, answer] : answers) {
     const auto link = report_.links.find(peer);
     if (!answer.report.has_value() || link == report_.links.end()) continue;
-    const HealthReport& report = *answer.report;
     const bool is_fast =
-        answer.took <= link->second.fastest + trial.limit || SEEDED_BUG(kTakeoverWithoutTrial);
-    if (is_fast && report.leader_is_late && report.term == trial.role.term) supporters.insert(peer);
-    const bool is_ahead =
-        std::tuple(report.last_index, peer) > std::tuple(parts_.core->last_index(), parts_.member);
-    if (is_ahead && report.can_lead) has_best_log = false;
+        answer.took <= link->second.fastest + limit || SEEDED_BUG(kTakeoverWithoutTrial);
+    responders.insert(peer);
+    in_slow_start |= !is_fast && answer.took <= kSlowStartRoundTrips * link->second.fastest;
+    const bool confirms = answer.report->leader_is_late || trial.calls > 0;
+    if (is_fast && confirms && answer.report->term == trial.role.term) supporters.insert(peer);
   }
-  if (!parts_.health->IsQuorum(supporters)) {
+  std::set<raft::NodeId> quorum = supporters;
+  quorum.insert(parts_.member);
+  if (!parts_.health->IsQuorum(quorum)) {
+    // On a long link, the first large call mostly opens TCP's window.
+    if (trial.calls == 0 && in_slow_start && !std::exchange(trial.is_repeated, true)) {
+      return Call(trial, responders);
+    }
     SIM_REACHED("stages.takeover.trial_failed");
     return;
   }
+  const LinkQuality* const leader_link = LeaderLink();
+  if (leader_link == nullptr || leader_link->late_pings < kConfirmingPings) return;
+  trial.leader_link.current = leader_link->current;
+  const Instant now = parts_.executor->Now();
+  // A little loss does not delay a ping for a whole election timeout.
+  if (leader_link->current >= parts_.election_timeout) return AskForLeadership(trial, answers);
+  rest_until_ = now + rest_;
+  const int calls_needed = now < trial.ends ? kTrialCallsMax : kTrialCallsMin;
+  if (++trial.calls <= calls_needed) return Call(trial, supporters);
+  // Trouble on all links may just have ended. The next trial starts only if the leader stays late.
+  has_passed_ = true;
+  if (trial.follows_pass) AskForLeadership(trial, answers);
+}
+
+void Takeover::AskForLeadership(const Trial& trial, const HealthAnswers& answers) {
   const raft::NodeId leader = trial.role.leader;
   parts_.warn(fmt::format(
       "{} of the last {} pings to leader {} were late, and the links between the other members are "
       "faster: asking for the leadership; check the network of that member",
       trial.leader_link.late_pings, trial.leader_link.pings, HexId(leader)));
-  replaced_until_[leader] = parts_.executor->Now() + kPriorityIgnoredFor * parts_.election_timeout;
-  if (trial.leader_link.current < parts_.election_timeout) {
-    SIM_REACHED("stages.takeover.requested");
-    parts_.health->AskForLeadership(leader, trial.role.term, parts_.election_timeout);
-  } else if (has_best_log) {
-    // A transfer would time out behind the leader's queue.
-    SIM_REACHED("stages.takeover.forced");
-    parts_.raft_stage->TakeOver(leader, trial.role.term);
+  replaced_until_[leader] = parts_.executor->Now() + kReplacedFor * parts_.election_timeout;
+  SIM_REACHED("stages.takeover.requested");
+  parts_.health->AskForLeadership(leader, trial.role.term, parts_.election_timeout);
+  // A transfer would time out behind a long queue. A follower with a shorter log cannot win.
+  if (trial.leader_link.current < parts_.election_timeout) return;
+  for (const auto& [peer, answer] : answers) {
+    if (answer.report.has_value() && answer.report->can_lead &&
+        answer.report->last_index > parts_.core->last_index()) {
+      return;
+    }
   }
+  SIM_REACHED("stages.takeover.forced");
+  parts_.raft_stage->TakeOver(leader, trial.role.term);
 }
 
 void Takeover::OnRequest(raft::NodeId to, raft::Term term) {
+  if (report_.is_busy && !SEEDED_BUG(kBusyLeaderReplaced)) return;
+  abstains_until_ = parts_.executor->Now() + kRestMax * parts_.election_timeout;
   const raft::CoreStatus status = parts_.core->Status();
-  const bool is_busy = report_.is_busy && !SEEDED_BUG(kBusyLeaderReplaced);
-  if (is_busy || status.term != term || status.transferee != raft::kNoNode) return;
-  parts_.raft_stage->Transfer(to);
+  if (status.term == term && status.transferee == raft::kNoNode) parts_.raft_stage->Transfer(to);
 }
 
 bool Takeover::HasReplaced(raft::NodeId peer) const { return replaced_until_.contains(peer); }

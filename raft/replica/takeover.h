@@ -6,8 +6,9 @@
 // links to a quorum of the others are not, it starts a *trial*: it sends those voters as much data
 // as the leader's link carries in half an election timeout. An import delays pings too, and would
 // do so under any leader. The trial passes only if the data arrives several times faster, and the
-// voters report that the leader is late for them too. The follower then asks for the leadership.
-// After each trial it *rests*, for twice as long as before.
+// voters report that the leader is late for them too. Loss delays a busy link more than an idle
+// one, so many small calls must be punctual as well. After each trial the follower *rests*, for
+// twice as long as before. It asks for the leadership once two trials in a row have passed.
 #pragma once
 
 #include <cstddef>
@@ -57,6 +58,10 @@ class Takeover {
     LinkQuality leader_link;
     size_t bytes = 0;
     Duration limit{};  // for those bytes, in addition to the fastest round trip
+    Instant ends;
+    bool follows_pass = false;
+    bool is_repeated = false;  // its padded call
+    int calls = 0;             // that each supporter has answered
   };
 
   // Returns null if this member leads, or has no leader.
@@ -65,13 +70,19 @@ class Takeover {
   std::set<raft::NodeId> BetterConnected(const LinkQuality& leader_link) const;
   Trial PlanTrial(const LinkQuality& leader_link) const;
   void Rest();
-  void FinishTrial(const Trial& trial, const HealthAnswers& answers);
+  void Call(const Trial& trial, const std::set<raft::NodeId>& peers);
+  void ContinueTrial(Trial trial, const HealthAnswers& answers);
+  void AskForLeadership(const Trial& trial, const HealthAnswers& answers);
 
   const Parts parts_;
   LinkReport report_;
   Duration rest_{};  // after the latest trial
   Instant rest_until_;
+  bool has_passed_ = false;  // the latest trial, against the present leader
   std::map<raft::NodeId, Instant> replaced_until_;
+  // A leader that was replaced for its links vouches for no other takeover until then. If all links
+  // are equally bad, leadership would otherwise move in circles.
+  Instant abstains_until_;
 };
 
 }  // namespace conclave::server

@@ -40,16 +40,24 @@ bool LinkMonitor::NoteTick(Instant now) {
 LinkQuality LinkMonitor::QualityOf(const History& history, Instant now,
                                    const LinkTraffic& traffic) const {
   LinkQuality quality{.pings = static_cast<int>(history.pings.size()),
-                      .fastest = history.fastest.value_or(Duration::zero()),
                       .in_large_message = traffic.in_large_message};
   if (history.pings.empty()) return quality;
-  const Duration late_after = quality.fastest * 3 / 2 + election_timeout_ / 10;
+  std::optional<Duration> fastest;
+  for (const Ping& ping : history.pings) {
+    if (ping.round_trip.has_value() && (!fastest || *ping.round_trip < *fastest)) {
+      fastest = ping.round_trip;
+    }
+  }
+  quality.fastest = fastest.value_or(Duration::zero());
+  const auto limit_for = [this](Duration best) { return best * 3 / 2 + election_timeout_ / 10; };
+  const Duration late_after = limit_for(history.fastest.value_or(Duration::zero()));
   Duration sum{};
   for (const Ping& ping : history.pings) {
     const Duration took = ping.round_trip.value_or(now - ping.sent);
     // A lost ping counts for no more than the wait after which a silent connection is closed.
     sum += std::min(took, election_timeout_);
     quality.current = ping.round_trip.has_value() ? took : std::max(quality.current, took);
+    if (took > limit_for(quality.fastest)) ++quality.unsteady_pings;
     if (took <= late_after) continue;
     ++quality.late_pings;
     quality.recently_late = now - ping.sent <= election_timeout_ + late_after;

@@ -23,13 +23,15 @@ struct LinkTraffic {
   bool in_large_message = false;  // bytes have arrived since the last tick, but no whole message
 };
 
-// A ping is late if it takes a tenth of an election timeout longer than 1.5 times the fastest one.
-// So distance alone makes no ping late. The pings of a disconnected peer are late.
+// A ping is late if it takes a tenth of an election timeout longer than 1.5 times the fastest one
+// ever. So distance alone makes no ping late. The pings of a disconnected peer are late.
 struct LinkQuality {
   int pings = 0;
   int late_pings = 0;
   bool recently_late = false;  // within the last election timeout
-  Duration fastest{};          // since the process started
+  // Of these pings alone, so that a route which has become longer is steady again.
+  Duration fastest{};
+  int unsteady_pings = 0;  // would be late if `fastest` were the fastest ever
   Duration mean{};
   Duration current{};  // the latest round trip, or the age of an unanswered ping if that is more
   uint64_t bytes = 0;  // sent and received during these pings

@@ -57,6 +57,15 @@ TEST_F(LinkMonitorTest, CountsRetransmittedPingsAndForgetsThem) {
   EXPECT_EQ(Run(kLinkWindowPings, Always(1)).links.at(kPeer).late_pings, 0);
 }
 
+TEST_F(LinkMonitorTest, ARouteThatHasBecomeLongerIsLateButSteady) {
+  Run(10, Always(1));
+  EXPECT_GT(Run(10, Always(150)).links.at(kPeer).unsteady_pings, 0);
+  const LinkQuality link = Run(kLinkWindowPings, Always(150)).links.at(kPeer);
+  EXPECT_EQ(link.late_pings, kLinkWindowPings);
+  EXPECT_EQ(link.unsteady_pings, 0);
+  EXPECT_EQ(link.fastest, Milliseconds(150));
+}
+
 TEST_F(LinkMonitorTest, UnansweredPingsAreLate) {
   Run(10, Always(1));
   const LinkQuality link = Run(11, [](int) { return std::nullopt; }).links.at(kPeer);

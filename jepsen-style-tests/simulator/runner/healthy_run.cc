@@ -86,7 +86,7 @@ class HealthyRun {
         {"import", &HealthyRun::Import},           {"all-disks-stall", &HealthyRun::StallAllDisks},
         {"slow-disks", &HealthyRun::SlowAllDisks}, {"burst", &HealthyRun::Burst},
         {"slow-client", &HealthyRun::SlowClient},  {"busy-leader", &HealthyRun::BusyLeader},
-        {"restart", &HealthyRun::RestartFollowers}};
+        {"equal-loss", &HealthyRun::EqualLoss},    {"restart", &HealthyRun::RestartFollowers}};
     for (int i = 0; i < kEpisodes && IsSound(); ++i) {
       const auto& [name, episode] = episodes[random_.Below(episodes.size())];
       Begin(name);
@@ -188,6 +188,19 @@ class HealthyRun {
       Spawn(Write(NewSession(member), bytes, end, /*must_succeed=*/true));
     }
     RunFor(18 * election_);
+    ShapeLinks(nullptr, {});
+    may_rest_ = true;
+  }
+
+  // A retransmission delays all later messages, so the leader's busy links have more late pings.
+  void EqualLoss() {
+    ShapeLinks(nullptr, {.retransmitted_permille = random_.Between(30, 100),
+                         .retransmission = election_ / 5});
+    const Instant end = Now() + 20 * election_;
+    for (size_t i = 0; i < world_.size(); ++i) {
+      Spawn(Write(NewSession(i), 100, end, /*must_succeed=*/true));
+    }
+    RunFor(22 * election_);
     ShapeLinks(nullptr, {});
     may_rest_ = true;
   }
