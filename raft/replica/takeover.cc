@@ -77,8 +77,11 @@ const LinkQuality* Takeover::LeaderLink() const {
 
 bool Takeover::LeaderIsLate() const {
   const LinkQuality* const link = LeaderLink();
-  return link != nullptr && !report_.is_busy && link->recently_late &&
-         link->late_pings >= kConfirmingPings && parts_.executor->Now() >= abstains_until_;
+  if (link == nullptr || report_.is_busy) return false;
+  // Loss on all links does not explain a ping that takes a whole election timeout.
+  const bool abstains =
+      parts_.executor->Now() < abstains_until_ && link->current < parts_.election_timeout;
+  return link->recently_late && link->late_pings >= kConfirmingPings && !abstains;
 }
 
 std::set<raft::NodeId> Takeover::BetterConnected(const LinkQuality& leader_link) const {
