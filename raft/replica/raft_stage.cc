@@ -1,15 +1,37 @@
 #include "raft/replica/raft_stage.h"
 
+#include <algorithm>
 #include <utility>
 #include <variant>
 
 #include "base/seeded_bug.h"
 #include "base/text.h"
+#include "raft/core/state.h"
 #include "raft/replica/payload_check.h"
 
 namespace conclave::server {
 
 using raft::Event;
+
+namespace {
+
+// Returns true if `deadline` is so long past that this process must have been paused, and that
+// every follower which was running has started an election.
+bool WasPaused(const raft::Core& core, Instant deadline, Instant now) {
+  return deadline < now && now - deadline > 2 * core.state().config.election_timeout;
+}
+
+// Followers that resume together would campaign at the same moment, and split the vote.
+Duration DelayAfterPause(const raft::Core& core) {
+  const raft::CoreState& state = core.state();
+  const auto is_before = [&](raft::NodeId voter) {
+    return voter < state.config.id && voter != state.LeaderId();
+  };
+  return state.config.heartbeat_interval *
+         std::ranges::count_if(core.configuration().voters, is_before);
+}
+
+}  // namespace
 
 RaftStage::RaftStage(Executor* lane, raft::Core* core, raft::Wal* wal, raft::Transport* transport,
                      const StateMachine* machine, LogWatchdog* watchdog, FlowControl* flow,
@@ -75,6 +97,9 @@ void RaftStage::Wake() {
 void RaftStage::Drain() {
   drain_posted_ = false;
   const Instant now = lane_->Now();
+  // A paused leader steps down before it sends anything. Its last messages would otherwise make the
+  // followers wait for another election timeout, and it would expire leases for its own pause.
+  if (core_->leading() && WasPaused(*core_, timer_at_, now)) core_->Step(now, raft::Woke{});
   draining_.swap(events_);
   for (Event& event : draining_) Step(now, std::move(event));
   draining_.clear();
@@ -159,6 +184,14 @@ void RaftStage::StartAppend(raft::AppendTask task) {
 void RaftStage::TellIfLate() {
   const Instant now = lane_->Now();
   if (timer_at_ < now) owner_->OnWokeLate(now - timer_at_);
+  const raft::NodeId leader = core_->state().LeaderId();
+  if (core_->leading() || leader == raft::kNoNode || !WasPaused(*core_, timer_at_, now)) return;
+  // The messages that have waited in the socket do not show that their sender still leads. Once
+  // they are read, this follower acts as if the connection had closed, until the next one arrives.
+  const Instant drained = now + core_->state().config.heartbeat_interval / 2;
+  lane_->RunAt(drained, [this, alive = alive_, leader, term = core_->term()] {
+    if (*alive && core_->term() == term) Enqueue(raft::PeerUnreachable{leader});
+  });
 }
 
 void RaftStage::ArmTimer(Instant deadline) {
@@ -170,9 +203,16 @@ void RaftStage::ArmTimer(Instant deadline) {
   if (deadline == kNever) return;
   timer_ = lane_->RunAt(deadline, [this] {
     TellIfLate();
-    timer_ = 0;
-    timer_at_ = kNever;
-    Enqueue(raft::Woke{});
+    const auto wake = [this] {
+      timer_ = 0;
+      timer_at_ = kNever;
+      Enqueue(raft::Woke{});
+    };
+    if (!WasPaused(*core_, timer_at_, lane_->Now())) return wake();
+    if (core_->leading()) events_.insert(events_.begin(), raft::Woke{});
+    const Duration delay = core_->leading() ? Duration::zero() : DelayAfterPause(*core_);
+    if (delay == Duration::zero()) return wake();
+    timer_ = lane_->RunAt(lane_->Now() + delay, wake);
   });
 }
 

@@ -121,6 +121,39 @@ INSTANTIATE_TEST_SUITE_P(
         testing::Range(1, 3)),
     NameOfInterruption);
 
+class PauseTest : public RecipeTest, public testing::WithParamInterface<int> {
+ protected:
+  PauseTest() : RecipeTest(GetParam()) {}
+};
+
+// A write waits at the leader, which resumes first. With even seeds, a heartbeat also waits at each
+// follower.
+TEST_P(PauseTest, OneQuickElectionFollowsAPauseOfAllMembers) {
+  const conclave::Client writer =
+      process("a").NewClientOf({.endpoints = {ClientAddress(world().leader()->position())}});
+  ASSERT_TRUE(Await(writer.Put("k", "before")).ok());
+  Run(Milliseconds(1050));
+  Member& leader = *world().leader();
+  const raft::Term term = leader.node().core().term();
+  for (size_t i = 0; i < world().size(); ++i) {
+    if (i != leader.position()) world().member(i).lane().Pause();
+  }
+  if (GetParam() % 2 == 0) Run(Milliseconds(150));
+  leader.lane().Pause();
+  const Waiting<Written> write(writer.Put("k", "during"));
+  Run(Seconds(5));
+  leader.lane().Resume();
+  Run(Milliseconds(5));
+  for (size_t i = 0; i < world().size(); ++i) {
+    if (i != leader.position()) world().member(i).lane().Resume();
+  }
+  Run(Milliseconds(500));
+  ASSERT_NE(world().leader(), nullptr);
+  EXPECT_EQ(world().leader()->node().core().term(), term.Next());
+}
+
+INSTANTIATE_TEST_SUITE_P(Seeds, PauseTest, testing::Range(1, 9));
+
 using LongInterruptionTest = ElectionTest;
 
 TEST_F(LongInterruptionTest, ALeaderThatStaysCutOffStopsAThirdOfTheTtlBeforeTheNextLeads) {
