@@ -134,7 +134,7 @@ TEST_F(HasLeaderTest, WithALeaderNothingIsRefused) {
   EXPECT_TRUE(Start("/etcdserverpb.Lease/LeaseLeases", "true")->status()->ok());
 }
 
-TEST_F(HasLeaderTest, OnlyOpenStreamsThatAskForALeaderEndLater) {
+TEST_F(HasLeaderTest, OnlyOpenStreamsThatNeedALeaderEndLater) {
   const auto watch = Start("/etcdserverpb.Watch/Watch", "true");
   const auto keep_alive = Start("/etcdserverpb.Lease/LeaseKeepAlive", "false");
   const auto patient = Start("/etcdserverpb.Watch/Watch", "false");
@@ -143,7 +143,7 @@ TEST_F(HasLeaderTest, OnlyOpenStreamsThatAskForALeaderEndLater) {
   EXPECT_FALSE(watch->status().has_value());
   api_.Run(Milliseconds(200));
   EXPECT_EQ(watch->status(), kv::ErrNoLeader());
-  EXPECT_FALSE(keep_alive->status().has_value());
+  EXPECT_TRUE(absl::IsUnavailable(keep_alive->status().value_or(absl::OkStatus())));
   EXPECT_FALSE(patient->status().has_value());
 }
 
