@@ -67,6 +67,7 @@ void OutputLedger::Update(const std::shared_ptr<Entry>& entry, Instant now) {
 
 void OutputLedger::Sweep(Instant now) {
   unread_bytes_ = 0;
+  spared_bytes_ = 0;
   std::erase_if(entries_, [&](const std::shared_ptr<Entry>& entry) {
     Measure(*entry, now);
     unread_bytes_ +=
@@ -97,7 +98,10 @@ size_t OutputLedger::EvictStalled(uint64_t bytes, Instant since) {
   for (; freed < bytes && evicted < stalled.size(); ++evicted) {
     Entry& entry = *stalled[evicted];
     if (entry.cost != EvictionCost::kRetry) {
-      if (watch_bytes <= ToleratedWatchBytes(entry.cost, limit_)) break;
+      if (watch_bytes <= ToleratedWatchBytes(entry.cost, limit_)) {
+        spared_bytes_ = watch_bytes;
+        break;
+      }
       watch_bytes -= MemoryOf(entry);
     }
     freed += MemoryOf(entry);

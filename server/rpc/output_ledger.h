@@ -60,6 +60,8 @@ class OutputLedger {
   uint64_t total_bytes() const { return total_bytes_; }
   // Returns the output and the reservations that waited for clients at the last sweep.
   uint64_t unread_bytes() const { return unread_bytes_; }
+  // Returns the output of the stalled watches that EvictStalled has spared since the last sweep.
+  uint64_t spared_bytes() const { return spared_bytes_; }
   size_t size() const { return entries_.size(); }
 
  private:
@@ -77,6 +79,7 @@ class OutputLedger {
   size_t swept_size_ = 0;
   uint64_t swept_bytes_ = 0;
   uint64_t unread_bytes_ = 0;
+  uint64_t spared_bytes_ = 0;
 };
 
 }  // namespace conclave::server

@@ -124,10 +124,16 @@ bool ReplyBudget::FitsShare(Use use, uint64_t bytes) const {
 }
 
 bool ReplyBudget::FitsBudget(Use use, uint64_t bytes) const {
-  if (use == kReserved) bytes = WithHeadroom(bytes);
-  // Output within its share may never end, so a reservation of the whole budget cannot wait for it.
-  const bool ignores_output = use == kReserved && OutputBytes() <= Share();
-  return reserved_ + (ignores_output ? 0 : OutputBytes()) + bytes <= options_.bytes;
+  uint64_t output = OutputBytes();
+  if (use == kReserved) {
+    bytes = WithHeadroom(bytes);
+    // Stalled watches that are spared, and output within its share, may never end. A reservation
+    // of most of the budget cannot wait for them.
+    const uint64_t spared = std::min(ledger_.spared_bytes(), output);
+    if (spared + bytes > options_.bytes) output -= spared;
+    if (output <= Share()) output = 0;
+  }
+  return reserved_ + output + bytes <= options_.bytes;
 }
 
 bool ReplyBudget::Admits(uint64_t bytes, uint64_t backlog) const {

@@ -5,7 +5,8 @@
 // order of their arrival, but small ones can pass large ones. Reservations, large output and small
 // output can each use an eighth of the budget whatever the others hold, so the total can exceed the
 // budget by a quarter. While requests wait, calls whose clients have stopped reading are abandoned,
-// whether they hold a reservation or output. On the main event loop.
+// whether they hold a reservation or output. Watches may be spared (output_ledger.h), and a
+// reservation that cannot fit beside those ignores them. On the main event loop.
 #pragma once
 
 #include <array>

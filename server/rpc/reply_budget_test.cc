@@ -6,6 +6,7 @@
 
 #include <deque>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -137,6 +138,25 @@ TEST(ReplyBudget, EvictsAFinishedCallForAReservationOfTheWholeBudget) {
   all.Reserve(&budget, budget.bytes(), [](const absl::Status&) {});
   for (int i = 0; i < 80; ++i) lane.Advance(Milliseconds(50));
   EXPECT_TRUE(call->abandoned());
+}
+
+TEST(ReplyBudget, APausedWatchThatIsSparedBlocksNoReservation) {
+  for (const uint64_t mebibytes : {50, 64}) {
+    ManualExecutor lane;
+    ReplyBudget budget({.bytes = 64 << 20}, &lane);
+    const auto call = std::make_shared<FakeCall>();
+    call->BlockOutput(20 << 20);
+    ReplyAccount watch(&budget, call, EvictionCost::kLoseWatch);
+    watch.OnSent(20 << 20);
+    std::optional<absl::Status> result;
+    ReplyBudget::Reservation range;
+    range.Reserve(&budget, mebibytes << 20, [&](const absl::Status& status) { result = status; });
+    lane.Advance(Seconds(1));
+    EXPECT_EQ(result, std::nullopt) << "the client may still be reading";
+    for (int i = 0; i < 120; ++i) lane.Advance(Milliseconds(50));
+    EXPECT_EQ(result, absl::OkStatus()) << mebibytes;
+    EXPECT_FALSE(call->abandoned());
+  }
 }
 
 TEST(ReplyAccount, SmallerOutputPassesTheStreamsThatWaitForMore) {
