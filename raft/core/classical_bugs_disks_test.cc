@@ -251,6 +251,33 @@ TEST_F(ClassicalBugTest, ALeaderHandsOverIfOnlyTheOtherDisksRecover) {
   });
 }
 
+// Lets time pass in which each sync of members 2 and 3 takes 900 ms, and member 1 completes none.
+void RunWithSlowFollowers(DrivenCluster& c, int syncs) {
+  for (int sync = 0; sync < syncs; ++sync) {
+    RunWithDisks(c, Milliseconds(850), {});
+    RunWithDisks(c, Milliseconds(50), {k2, k3});
+  }
+}
+
+TEST_F(ClassicalBugTest, AHungLeaderHandsOverToSlowDisks) {
+  ExpectHarmless([](DrivenCluster& c) {
+    c.Elect(k1);
+    c.Propose(k1, "x");
+    RunWithSlowFollowers(c, 8);
+    c.Expect(c.Leader() != k1, "1 has left");
+  });
+}
+
+TEST_F(ClassicalBugTest, OneLongSyncAmongSlowDisksMovesNoLeader) {
+  ExpectHarmless([](DrivenCluster& c) {
+    c.Elect(k1);
+    c.Propose(k1, "x");
+    RunWithSlowFollowers(c, 3);
+    c.RunFor(Seconds(3));
+    c.Expect(c.Leader() == k1 && c.status(k1).term == Term(1), "1 leads on");
+  });
+}
+
 TEST_F(ClassicalBugTest, AStalledLeaderStaysIfTheOtherDisksAreTooSlowForAnElection) {
   ExpectHarmless([](DrivenCluster& c) {
     c.Elect(k1);

@@ -92,12 +92,14 @@ void OnCommitAdvanced(const CoreState& state, Leader& leader) {
   DiskProbe& probe = *leader.disk_probe;
   if (probe.decide_at != kNever || state.commit < probe.index) return;
   CHECK(probe.appended <= state.now);
-  // An election needs two syncs and two round trips within one to two election timeouts.
-  probe.was_fast = state.now - probe.appended <= state.config.election_timeout * 3 / 4;
+  const Duration timeout = state.config.election_timeout;
+  const Duration took = state.now - probe.appended;
+  // An election needs two syncs and two round trips. If those are slow, it may take several
+  // attempts, which is worthwhile only if this disk is much slower than the others.
+  const bool is_much_slower = state.now - state.disk_moved >= 3 * took;
+  probe.was_fast = took <= timeout * 3 / 4 || (took < timeout * 5 / 4 && is_much_slower);
   // If the probe took long, the other disks have stalled too, and this one may recover soon.
-  probe.decide_at =
-      state.now + std::clamp(state.now - probe.appended, state.config.heartbeat_interval,
-                             state.config.election_timeout);
+  probe.decide_at = state.now + std::clamp(took, state.config.heartbeat_interval, timeout);
 }
 
 void OnLeaderWoke(CoreState& state) {
