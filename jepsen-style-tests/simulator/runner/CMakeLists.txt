@@ -1,6 +1,6 @@
 # The simulator: swarm options, nemesis, the life of a run, and the program.
 conclave_library(conclave_sim_runner SIMULATION
-  SOURCES jobs.cc mutants.cc nemesis.cc result_json.cc run.cc swarm.cc swarm_options.cc divergence.cc replicas.cc bit_rot.cc
+  SOURCES jobs.cc mutants.cc nemesis.cc result_json.cc run.cc run_outcome.cc swarm.cc swarm_options.cc divergence.cc replicas.cc bit_rot.cc
   APART space.cc repetition.cc healthy_run.cc
   DEPS conclave_sim_world conclave_workload fmt::fmt nlohmann_json::nlohmann_json)
 

@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <exception>
 #include <functional>
 #include <initializer_list>
 #include <memory>
@@ -12,6 +11,7 @@
 #include <vector>
 
 #include "base/text.h"
+#include "jepsen-style-tests/simulator/runner/run_outcome.h"
 #include "jepsen-style-tests/simulator/world/world.h"
 #include "jepsen-style-tests/workload/cluster_checks.h"
 #include "jepsen-style-tests/workload/session.h"
@@ -67,14 +67,8 @@ class HealthyRun {
   }
 
   RunResult Execute() {
-    try {
-      Live();
-    } catch (const ProcessEnded& end) {
-      world_.Report(fmt::format("check: outside of members: {}", end.what));
-    } catch (const std::exception& thrown) {
-      world_.Report(fmt::format("check: outside of members: {}", thrown.what()));
-    }
-    Conclude();
+    RunPhases(world_, [this] { Live(); });
+    Conclude(world_, trace_, history_, result_);
     return std::move(result_);
   }
 
@@ -320,7 +314,8 @@ class HealthyRun {
         ShapeLinks(leader_, {.retransmitted_permille = 200, .retransmission = election_ / 4});
         return ExpectNewLeader(may_rest_ ? 100 * election_ : 40 * election_);
       default:
-        return NarrowLeader();
+        NarrowLeader(Percent(random_, election_, 50, 400));
+        return NarrowSuccessor();
     }
   }
 
@@ -339,17 +334,27 @@ class HealthyRun {
     world_.StartMember(member.position());
   }
 
-  void NarrowLeader() {
+  // Narrows the links of the leader, so that its messages wait for `queue`.
+  void NarrowLeader(Duration queue) {
     Begin("narrow-leader");
     constexpr uint64_t kBytesPerSecond = 20 << 10;
     ShapeLinks(leader_, {.bytes_per_second = kBytesPerSecond});
-    const Duration queue = Percent(random_, election_, 50, 400);
     const size_t bytes = kBytesPerSecond * ToMilliseconds(queue) / 1000 / 4;
     const Duration limit = may_rest_ ? 80 * election_ : 20 * election_;
     for (int i = 0; i < 4; ++i) {
       Spawn(WriteWhileLeaderStays(NewSession(leader_->position()), bytes));
     }
     ExpectNewLeader(limit);
+  }
+
+  // The first leader is healthy again, and must support the next takeover.
+  void NarrowSuccessor() {
+    ShapeLinks(nullptr, {});
+    if (!IsSound() || world_.leader() == nullptr) return;
+    leader_ = world_.leader();
+    term_ = leader_->node().core().term();
+    RunFor(10 * election_);
+    NarrowLeader(Percent(random_, election_, 200, 400));
   }
 
   Co<void> WriteWhileLeaderStays(Session& session, size_t bytes) {
@@ -404,30 +409,6 @@ class HealthyRun {
       if (Now() >= end) return false;
     }
     return true;
-  }
-
-  void Conclude() {
-    const auto fail = [this](checker::Verdict verdict, std::string by, const std::string& text) {
-      if (result_.verdict == checker::Verdict::kPass) {
-        result_.verdict = verdict;
-        result_.failed_by = std::move(by);
-      }
-      result_.explanation += text + "\n";
-    };
-    for (const std::string& problem : world_.Problems()) {
-      fail(checker::Verdict::kFail, problem.substr(0, problem.find(':', problem.find(':') + 1)),
-           problem);
-    }
-    for (const checker::Report& report : result_.reports) {
-      if (report.passed()) continue;
-      fail(report.verdict, fmt::format("{}: {}", report.checker, report.anomaly),
-           fmt::format("{}\n{}", checker::ToString(report), report.explanation));
-    }
-    result_.trace_hash = trace_.hash();
-    result_.last_lines = {trace_.last_lines().begin(), trace_.last_lines().end()};
-    result_.simulated_s = ToSeconds(Now() - Instant{Seconds(1)});
-    result_.events = world_.scheduler().events_run();
-    result_.operations = history_.kv().size();
   }
 
   Random random_;

@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <exception>
 #include <memory>
 #include <optional>
 #include <set>
@@ -17,6 +16,7 @@
 #include "jepsen-style-tests/simulator/runner/nemesis.h"
 #include "jepsen-style-tests/simulator/runner/repetition.h"
 #include "jepsen-style-tests/simulator/runner/replicas.h"
+#include "jepsen-style-tests/simulator/runner/run_outcome.h"
 #include "jepsen-style-tests/simulator/runner/space.h"
 #include "jepsen-style-tests/simulator/runner/swarm_options.h"
 #include "jepsen-style-tests/simulator/world/world.h"
@@ -64,14 +64,9 @@ class Run {
   }
 
   RunResult Execute() {
-    try {
-      Live();
-    } catch (const ProcessEnded& end) {  // outside of every member: in a client or a checker
-      world_.Report(fmt::format("check: outside of members: {}", end.what));
-    } catch (const std::exception& thrown) {
-      world_.Report(fmt::format("check: outside of members: {}", thrown.what()));
-    }
-    Conclude();
+    RunPhases(world_, [this] { Live(); });
+    Conclude(world_, trace_, history_, result_);
+    result_.faults = nemesis_.faults();
     return std::move(result_);
   }
 
@@ -504,39 +499,6 @@ class Run {
 
   void AddReports(std::vector<checker::Report> reports) {
     for (checker::Report& report : reports) result_.reports.push_back(std::move(report));
-  }
-
-  void Fail(checker::Verdict verdict, const std::string& by, const std::string& explanation) {
-    // FAIL outweighs the rest, and what was found first stands for all.
-    const bool worse = result_.verdict == checker::Verdict::kPass ||
-                       (verdict == checker::Verdict::kFail && result_.verdict != verdict);
-    if (worse) {
-      result_.verdict = verdict;
-      result_.failed_by = by;
-    }
-    result_.explanation += explanation + "\n";
-  }
-
-  void Conclude() {
-    for (const std::string& problem : world_.Problems()) {
-      // "checker: rule: what happened"
-      Fail(checker::Verdict::kFail, problem.substr(0, problem.find(':', problem.find(':') + 1)),
-           problem);
-    }
-    for (const checker::Report& report : result_.reports) {
-      if (report.verdict == checker::Verdict::kPass) continue;
-      Fail(report.verdict, fmt::format("{}: {}", report.checker, report.anomaly),
-           fmt::format("{} {} {}\n{}", checker::ToString(report.verdict), report.checker,
-                       report.anomaly, report.explanation));
-    }
-    for (size_t i = 0; i < world_.size(); ++i) trace_.Mix(world_.member(i).disk().trace());
-    trace_.Mix(static_cast<uint64_t>(result_.verdict));
-    result_.trace_hash = trace_.hash();
-    result_.last_lines = {trace_.last_lines().begin(), trace_.last_lines().end()};
-    result_.simulated_s = ToSeconds(world_.scheduler().Now() - Instant{Seconds(1)});
-    result_.events = world_.scheduler().events_run();
-    result_.operations = history_.kv().size();
-    result_.faults = nemesis_.faults();
   }
 
   Random random_;
