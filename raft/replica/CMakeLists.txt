@@ -1,7 +1,8 @@
 conclave_library(conclave_raft_replica
   SOURCES
     backlog.cc catch_up.cc flow_control.cc leadership_transfer.cc log_keeper.cc log_recovery.cc log_watchdog.cc payload_check.cc
-    peer_health.cc promotion.cc proposer.cc raft_stage.cc read_gate.cc replica.cc snapshot_fetcher.cc snapshot_source.cc snapshot_wire.cc takeover.cc
+    peer_health.cc pre_vote_pacer.cc promotion.cc proposer.cc raft_stage.cc read_gate.cc replica.cc snapshot_fetcher.cc snapshot_source.cc
+    snapshot_wire.cc takeover.cc
   DEPS conclave_raft_core conclave_raft_transport conclave_raft_wal absl::flat_hash_map absl::function_ref fmt::fmt)
 
 # The tests in server/stages and the simulator run the replica with the store as its state machine.

@@ -31,6 +31,14 @@ Duration DelayAfterPause(const raft::Core& core) {
          std::ranges::count_if(core.configuration().voters, is_before);
 }
 
+// Returns true if this follower's leader campaigns, with an entry of the term that it led. Its last
+// heartbeats may have been held up by the network, and would delay the election.
+bool ShowsLeaderHasLeft(const raft::Core& core, const raft::Message& message) {
+  const auto* request = std::get_if<raft::VoteRequest>(&message.body);
+  return request != nullptr && message.from == core.state().LeaderId() &&
+         request->last_term == core.term();
+}
+
 }  // namespace
 
 RaftStage::RaftStage(Executor* lane, raft::Core* core, raft::Wal* wal, raft::Transport* transport,
@@ -43,7 +51,9 @@ RaftStage::RaftStage(Executor* lane, raft::Core* core, raft::Wal* wal, raft::Tra
       machine_(machine),
       watchdog_(watchdog),
       flow_(flow),
-      owner_(owner) {
+      owner_(owner),
+      pacer_(lane, core, transport,
+             [this](raft::Message grant) { Enqueue(raft::Received{std::move(grant)}); }) {
   transport_->SetReceiver({
       .received =
           [this](std::vector<raft::Message>& messages) {
@@ -129,11 +139,20 @@ void RaftStage::Step(Instant now, Event event) {
     if (response != nullptr && owner_->IgnoresPriorityOf(received->message.from)) {
       response->priority = 0;
     }
-    if (!flow_->Admit(received->message)) return;
+    if (ShowsLeaderHasLeft(*core_, received->message)) {
+      core_->Step(now, raft::PeerUnreachable{received->message.from});
+    }
+    if (!pacer_.Admit(received->message) || !flow_->Admit(received->message)) return;
   } else if (const auto* unreachable = std::get_if<raft::PeerUnreachable>(&event)) {
     flow_->OnUnreachable(unreachable->peer);
   }
   core_->Step(now, std::move(event));
+}
+
+void RaftStage::Send(std::vector<raft::Message> messages) {
+  if (messages.empty()) return;
+  pacer_.OnSending(messages);
+  transport_->Send(std::move(messages));
 }
 
 void RaftStage::CarryOut(raft::Output output) {
@@ -141,7 +160,7 @@ void RaftStage::CarryOut(raft::Output output) {
   if (output.append) owner_->OnAppend(*output.append);
   // The leader's requests leave before its own write is handed over, so that the disks work at the
   // same time.
-  if (!output.messages.empty()) transport_->Send(std::move(output.messages));
+  Send(std::move(output.messages));
   if (output.append) StartAppend(*std::move(output.append));
   ArmTimer(output.next_deadline);
   if (output.role_change) owner_->OnRoleChange(*output.role_change);
@@ -176,7 +195,7 @@ void RaftStage::StartAppend(raft::AppendTask task) {
   wal_->Append(task, [this, alive = alive_, write, after = std::move(after)]() mutable {
     if (!*alive) return;
     watchdog_->WriteDone();
-    if (!after.empty()) transport_->Send(std::move(after));
+    Send(std::move(after));
     Enqueue(raft::Appended{write});
   });
 }

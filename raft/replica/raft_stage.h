@@ -12,6 +12,7 @@
 #include "raft/core/core.h"
 #include "raft/replica/flow_control.h"
 #include "raft/replica/log_watchdog.h"
+#include "raft/replica/pre_vote_pacer.h"
 #include "raft/replica/state_machine.h"
 #include "raft/transport/transport.h"
 #include "raft/wal/wal.h"
@@ -83,6 +84,7 @@ class RaftStage {
   void Enqueue(raft::Event event);
   void Drain();
   void Step(Instant now, raft::Event event);
+  void Send(std::vector<raft::Message> messages);
   void CarryOut(raft::Output output);
   void StartAppend(raft::AppendTask task);
   void WatchRelease();
@@ -97,6 +99,7 @@ class RaftStage {
   LogWatchdog* const watchdog_;
   FlowControl* const flow_;
   RaftStageOwner* const owner_;
+  PreVotePacer pacer_;
 
   std::vector<raft::Event> events_;
   std::vector<raft::Event> draining_;  // kept for its capacity

@@ -20,15 +20,6 @@ enum class Interruption {
   kDisksStall,
 };
 
-// Returns half the TTL, or less if the cluster itself stays unavailable after the interruption. An
-// election that must be repeated takes up to two election timeouts, and a leader has time for one.
-Duration LengthOf(Interruption kind) {
-  using enum Interruption;
-  const bool may_repeat_election = kind == kPeerLinksPause || kind == kPeerLinksDropPackets ||
-                                   kind == kMembersPauseAndTheirLeaderDies;
-  return may_repeat_election ? kTtl / 2 - Milliseconds(1500) : kTtl / 2;
-}
-
 // The second parameter is the seed.
 class InterruptionTest : public RecipeTest,
                          public testing::WithParamInterface<std::tuple<Interruption, int>> {
@@ -95,7 +86,7 @@ TEST_P(InterruptionTest, ALeaderOutlastsHalfItsTtl) {
     Run(Milliseconds(437));  // to another point between two renewals
     // The write gives the disks work to stall on.
     const Waiting<Written> write(client("d").Put("k", "v"));
-    ASSERT_NO_FATAL_FAILURE(Interrupt(LengthOf(std::get<0>(GetParam()))));
+    ASSERT_NO_FATAL_FAILURE(Interrupt(kTtl / 2));
     ASSERT_FALSE(stops.done()) << "round " << round;
   }
   EXPECT_FALSE(standby.done());
@@ -118,7 +109,7 @@ INSTANTIATE_TEST_SUITE_P(
                         Interruption::kPeerLinksPause, Interruption::kPeerLinksDropPackets,
                         Interruption::kMembersPause, Interruption::kMembersPauseAndTheirLeaderDies,
                         Interruption::kClusterLeaderIsCutOff, Interruption::kDisksStall),
-        testing::Range(1, 3)),
+        testing::Values(1, 2, 23)),
     NameOfInterruption);
 
 class PauseTest : public RecipeTest, public testing::WithParamInterface<int> {
@@ -150,6 +141,26 @@ TEST_P(PauseTest, OneQuickElectionFollowsAPauseOfAllMembers) {
   Run(Milliseconds(500));
   ASSERT_NE(world().leader(), nullptr);
   EXPECT_EQ(world().leader()->node().core().term(), term.Next());
+}
+
+// Pauses `member` for `length`, and expects the same leader and term afterwards.
+void ExpectNoElection(World& world, Member& member, Duration length) {
+  Member* const leader = world.leader();
+  const raft::Term term = leader->node().core().term();
+  member.lane().Pause();
+  world.scheduler().RunUntil(world.scheduler().Now() + length);
+  member.lane().Resume();
+  world.scheduler().RunUntil(world.scheduler().Now() + Seconds(5));
+  ASSERT_EQ(world.leader(), leader);
+  EXPECT_EQ(leader->node().core().term(), term);
+}
+
+TEST_P(PauseTest, ALongPauseOfAFollowerOrAShortOneOfTheLeaderCausesNoElection) {
+  ASSERT_TRUE(Await(client("a").Put("k", "before")).ok());
+  Member& leader = *world().leader();
+  Member& follower = world().member((leader.position() + 1) % world().size());
+  ASSERT_NO_FATAL_FAILURE(ExpectNoElection(world(), follower, Seconds(5)));
+  ExpectNoElection(world(), leader, Milliseconds(800));
 }
 
 INSTANTIATE_TEST_SUITE_P(Seeds, PauseTest, testing::Range(1, 9));
