@@ -16,8 +16,12 @@ constexpr int kHeartbeatsForRival = 2;
 }  // namespace
 
 PreVotePacer::PreVotePacer(Executor* executor, const raft::Core* core, raft::Transport* transport,
-                           Deliver deliver)
-    : executor_(executor), core_(core), transport_(transport), deliver_(std::move(deliver)) {}
+                           const PeerCalls* peers, Deliver deliver)
+    : executor_(executor),
+      core_(core),
+      transport_(transport),
+      peers_(peers),
+      deliver_(std::move(deliver)) {}
 
 PreVotePacer::~PreVotePacer() {
   if (repeat_timer_ != 0) executor_->CancelTimer(repeat_timer_);
@@ -78,10 +82,17 @@ void PreVotePacer::RepeatAfter(Duration delay) {
 void PreVotePacer::Repeat() {
   repeat_timer_ = 0;
   if (!IsCurrent() || attempt_.unanswered.empty()) return;
-  SIM_REACHED("stages.pre_vote.repeated");
+  // An established connection loses nothing, so a repeat would only add to its queue. On a new one,
+  // the response is lost until the voter has connected too.
+  const Instant new_since = executor_->Now() - core_->state().config.election_timeout / 2;
   std::vector<raft::Message> requests;
-  for (const auto& [voter, request] : attempt_.unanswered) requests.push_back(request);
-  transport_->Send(std::move(requests));
+  for (const auto& [voter, request] : attempt_.unanswered) {
+    if (peers_->ConnectedSince(voter).value_or(kNever) > new_since) requests.push_back(request);
+  }
+  if (!requests.empty()) {
+    SIM_REACHED("stages.pre_vote.repeated");
+    transport_->Send(std::move(requests));
+  }
   RepeatAfter(core_->state().config.heartbeat_interval);
 }
 

@@ -4,9 +4,10 @@
 //
 // The core sends a pre-vote request once in one to two election timeouts. If the links were down,
 // the cluster would stay without a leader for that long after they return. So the pacer repeats
-// each unanswered request at the heartbeat interval. All voters then campaign at about the same
-// time, and would split the vote. So a pre-candidate that hears of a better rival, with a later log
-// or else a lower ID, holds back the grants for itself for a moment, once in each attempt.
+// each unanswered request at the heartbeat interval while its connection is down or new. All voters
+// then campaign at about the same time, and would split the vote. So a pre-candidate that hears of
+// a better rival, with a later log or else a lower ID, holds back the grants for itself for a
+// moment, once in each attempt.
 #pragma once
 
 #include <functional>
@@ -15,6 +16,7 @@
 
 #include "base/executor.h"
 #include "raft/core/core.h"
+#include "raft/transport/peer_calls.h"
 #include "raft/transport/transport.h"
 
 namespace conclave::server {
@@ -25,7 +27,7 @@ class PreVotePacer {
 
   // `deliver` takes the grants that were held back. Nothing is owned.
   PreVotePacer(Executor* executor, const raft::Core* core, raft::Transport* transport,
-               Deliver deliver);
+               const PeerCalls* peers, Deliver deliver);
   ~PreVotePacer();
   PreVotePacer(const PreVotePacer&) = delete;
   PreVotePacer& operator=(const PreVotePacer&) = delete;
@@ -52,6 +54,7 @@ class PreVotePacer {
   Executor* const executor_;
   const raft::Core* const core_;
   raft::Transport* const transport_;
+  const PeerCalls* const peers_;
   const Deliver deliver_;
   Attempt attempt_;
   std::map<raft::NodeId, raft::Message> held_;  // the latest grant of each voter

@@ -42,8 +42,8 @@ bool ShowsLeaderHasLeft(const raft::Core& core, const raft::Message& message) {
 }  // namespace
 
 RaftStage::RaftStage(Executor* lane, raft::Core* core, raft::Wal* wal, raft::Transport* transport,
-                     const StateMachine* machine, LogWatchdog* watchdog, FlowControl* flow,
-                     RaftStageOwner* owner)
+                     const PeerCalls* peers, const StateMachine* machine, LogWatchdog* watchdog,
+                     FlowControl* flow, RaftStageOwner* owner)
     : lane_(lane),
       core_(core),
       wal_(wal),
@@ -52,7 +52,7 @@ RaftStage::RaftStage(Executor* lane, raft::Core* core, raft::Wal* wal, raft::Tra
       watchdog_(watchdog),
       flow_(flow),
       owner_(owner),
-      pacer_(lane, core, transport,
+      pacer_(lane, core, transport, peers,
              [this](raft::Message grant) { Enqueue(raft::Received{std::move(grant)}); }) {
   transport_->SetReceiver({
       .received =

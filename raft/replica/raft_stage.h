@@ -60,8 +60,8 @@ class RaftStage {
  public:
   // None is owned; all must outlive the stage. Registers itself as the transport's receiver.
   RaftStage(Executor* lane, raft::Core* core, raft::Wal* wal, raft::Transport* transport,
-            const StateMachine* machine, LogWatchdog* watchdog, FlowControl* flow,
-            RaftStageOwner* owner);
+            const PeerCalls* peers, const StateMachine* machine, LogWatchdog* watchdog,
+            FlowControl* flow, RaftStageOwner* owner);
   ~RaftStage();
   RaftStage(const RaftStage&) = delete;
   RaftStage& operator=(const RaftStage&) = delete;
