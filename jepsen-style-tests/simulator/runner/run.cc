@@ -101,10 +101,7 @@ class Run {
 
   bool Faults() {
     nemesis_.StartMembers(Seconds(1), swarm_.late_start);
-    if (swarm_.replicas > 0 &&
-        !RunDrill(AddReplicas(world_, session_, swarm_.replicas), "replicas never join")) {
-      return false;
-    }
+    if (swarm_.replicas > 0 && !StartReplicas()) return false;
     for (const auto& workload : workloads_) workload->Start();
     RunFor(Seconds(1));
     nemesis_.Begin();
@@ -112,6 +109,18 @@ class Run {
       lifter_ = std::make_unique<AlarmLifter>(&world_, &history_, random_.Stream("alarms"));
     }
     return RunFor(swarm_.fault_phase);
+  }
+
+  // Packets that take many election timeouts are a fault, under which no progress is required.
+  bool StartReplicas() {
+    NetworkOptions passable = swarm_.world.network;
+    passable.slow_permille = 0;
+    world_.network().set_options(passable);
+    if (!RunDrill(AddReplicas(world_, session_, swarm_.replicas), "replicas never join")) {
+      return false;
+    }
+    world_.network().set_options(swarm_.world.network);
+    return true;
   }
 
   // A majority that runs and is connected must serve, whatever the rest does (liveness).

@@ -265,6 +265,14 @@ TEST_F(DirectedRunTest, NoStateIsCorruptedUnlessTheOtherVotersAreAQuorum) {
   }
 }
 
+TEST_F(DirectedRunTest, ReplicasJoinBeforeTheLinksBeginToStall) {
+  swarm_.replicas = 1;
+  swarm_.world.network.slow_permille = 500;
+  swarm_.world.network.slow_max = Seconds(30);
+  swarm_.world.network.ordered = true;
+  EXPECT_THAT(RunToPass(), Contains(HasSubstr("joins as")));
+}
+
 // Restarts m1 every ten seconds, which holds up no phase of the run.
 void KeepRestarting(World& world, int times) {
   if (times == 0) return;
