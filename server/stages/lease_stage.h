@@ -69,6 +69,7 @@ class LeaseStage {
   bool AdmitRevoke(int64_t id);
   void Revoke(int64_t id);
   void OnRevokeAnswered(int64_t id, const absl::Status& status);
+  void AwaitRevoke(int64_t id, raft::Term term);
   void Schedule();
   void TakeCheckpoints();
   void ScheduleCheckpoints();

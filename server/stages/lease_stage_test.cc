@@ -188,6 +188,21 @@ TEST_F(LeaseStageTest, RevokeThatIsRejectedForLackOfAUserIsProposedAgain) {
   EXPECT_EQ(Revoked(1), std::vector<int64_t>{10});
 }
 
+// Nothing reports the result of a revoke that is applied after its timeout.
+TEST_F(LeaseStageTest, RevokeThatFailsAfterItsTimeoutIsRepeatedOnlyOnceTheLogHasPassedIt) {
+  Lead(1);
+  stage_.OnApplied(Term(1));
+  Grant(10, 2);
+  stage_.OnApplied(Term(1));
+  lane_.Advance(Milliseconds(2500));
+  ASSERT_EQ(Revoked(1), std::vector<int64_t>{10});
+  for (int step = 0; step < 80; ++step) lane_.Advance(Milliseconds(100));
+  EXPECT_EQ(CommitProposals(1), 1u);
+  EXPECT_EQ(checkpoint_sizes_, std::vector<size_t>{0});
+  lane_.Advance(Milliseconds(500));
+  EXPECT_EQ(Revoked(1), std::vector<int64_t>{10});
+}
+
 TEST_F(LeaseStageTest, RevokeThatWasNeverProposedIsTriedAgain) {
   Lead(1);
   stage_.OnApplied(Term(1));
