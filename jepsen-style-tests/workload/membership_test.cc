@@ -105,6 +105,29 @@ TEST_F(MembershipTest, AMemberThatIsAboutToGetItsVoteMayNotBeLost) {
   EXPECT_TRUE(world().MayLose(position)) << "it is one of four voters";
 }
 
+TEST_F(MembershipTest, APromotionThatWaitsBehindTheRemovalFails) {
+  ASSERT_TRUE(test_.RunUntilDone(AddVoter(), Seconds(20)));
+  test_.Run(Seconds(1));
+  const raft::NodeId id(id_);
+  Member& leader = *world().leader();
+  std::vector<bool> succeeded;
+  leader.lane().Deliver([&] {
+    etcdserverpb::MemberRemoveRequest request;  // a promotion has the same field
+    request.set_id(id_);
+    const auto note = [&](const kv::ApplyResult& result) {
+      succeeded.push_back(result.status.ok());
+    };
+    server::MemberList& members = leader.node().members();
+    members.Change(kv::CommandKind::kMemberRemove, request.SerializeAsString(),
+                   {{raft::MemberChangeKind::kRemove, id}}, note);
+    members.Change(kv::CommandKind::kMemberPromote, request.SerializeAsString(),
+                   {{raft::MemberChangeKind::kAddVoter, id}}, note);
+  });
+  test_.Run(Seconds(10));
+  EXPECT_THAT(succeeded, testing::UnorderedElementsAre(true, false));
+  EXPECT_FALSE(leader.node().core().configuration().Contains(id));
+}
+
 TEST_F(MembershipTest, AMemberWithoutAMachineIsGivenNoVote) {
   ASSERT_TRUE(test_.RunUntilDone(AddVoter(), Seconds(20)));
   test_.Run(Seconds(1));

@@ -27,16 +27,20 @@ void CommandProposer::Propose(kv::CommandKind kind, std::string_view request, Do
 
 void CommandProposer::ProposeAsLeader(kv::CommandKind kind, std::string_view request,
                                       raft::Term term, Done done) {
-  ProposeChange(kind, request, {}, term, std::move(done));
+  ProposeChange(kind, request, {}, term, /*precondition=*/nullptr, std::move(done));
 }
 
 void CommandProposer::ProposeChange(kv::CommandKind kind, std::string_view request,
                                     std::vector<raft::MemberChange> changes, raft::Term term,
-                                    Done done) {
+                                    std::function<bool()> precondition, Done done) {
   // Members of earlier releases cannot read a principal. They also cannot enable authentication.
   const bool needs_principal = auth_enabled_ && auth_enabled_();
   Add(kind, request, {}, needs_principal ? kv::Principal::Member() : kv::Principal(),
-      {.is_control = true, .only_in_term = term, .changes = std::move(changes)}, std::move(done));
+      {.is_control = true,
+       .only_in_term = term,
+       .changes = std::move(changes),
+       .precondition = std::move(precondition)},
+      std::move(done));
 }
 
 void CommandProposer::Add(kv::CommandKind kind, std::string_view request,

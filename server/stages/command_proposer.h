@@ -36,9 +36,10 @@ class CommandProposer {
   // Fails with ErrNotLeader instead of being forwarded or retried.
   void ProposeAsLeader(kv::CommandKind kind, std::string_view request, raft::Term term, Done done);
   // Like ProposeAsLeader, together with a configuration change. Waits until the timeout while
-  // another change is in progress.
+  // another change is in progress, and fails if `precondition` no longer holds then.
   void ProposeChange(kv::CommandKind kind, std::string_view request,
-                     std::vector<raft::MemberChange> changes, raft::Term term, Done done);
+                     std::vector<raft::MemberChange> changes, raft::Term term,
+                     std::function<bool()> precondition, Done done);
 
   // Returns true if a caller on this member waits for the command's result.
   bool Waits(const kv::CommandHeader& header) const;

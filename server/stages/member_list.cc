@@ -59,7 +59,14 @@ bool MemberList::IsForming() const {
 void MemberList::Change(kv::CommandKind kind, std::string_view request,
                         std::vector<raft::MemberChange> changes, CommandProposer::Done done) {
   if (parts_.quarantined()) return done({.status = kv::ErrNotLeader(), .response = {}});
-  parts_.proposer->ProposeChange(kind, request, std::move(changes), parts_.role->term,
+  // A promotion that has waited for the learner's removal would add it again, as a voter.
+  const auto is_current = [this, changes] {
+    return std::ranges::none_of(changes, [this](const raft::MemberChange& change) {
+      return change.kind == raft::MemberChangeKind::kAddVoter &&
+             (!unapplied_.empty() || parts_.store->IsRemoved(change.node.value()));
+    });
+  };
+  parts_.proposer->ProposeChange(kind, request, std::move(changes), parts_.role->term, is_current,
                                  std::move(done));
 }
 
