@@ -154,8 +154,8 @@ void LeaseStage::OnRevokeAnswered(int64_t id, const absl::Status& status) {
 }
 
 // A revoke that has timed out is in the log, and may still be rejected when it is applied. A second
-// one could end a new lease with the same ID, so it waits until an empty checkpoint has followed the
-// first.
+// one could end a new lease with the same ID, so it waits until an empty checkpoint has followed
+// the first.
 void LeaseStage::AwaitRevoke(int64_t id, raft::Term term) {
   lane_->RunAt(lane_->Now() + options_.revoke_retry, [this, alive = alive_, id, term] {
     if (!*alive || !lessor_->promoted() || term != term_ || !lessor_->Expiring(id, lane_->Now())) {

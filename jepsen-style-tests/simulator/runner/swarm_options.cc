@@ -69,6 +69,10 @@ void DrawSnapshots(Random random, const NetworkOptions& network, MemberOptions& 
   if (TimeOfChunk(member) > Milliseconds(200) || SlowPartOfRoundTrip(network) > Milliseconds(50)) {
     source.chunk_bytes = 64 << 10;
   }
+  // The same holds for the smallest chunks if each of them needs a long round trip.
+  if (network.delay_max >= Milliseconds(2) && source.held_back_bytes_max < (1 << 20)) {
+    source.chunk_bytes = std::max<size_t>(source.chunk_bytes, 4 << 10);
+  }
 }
 
 void DrawMembership(Random random, MemberOptions& member) {

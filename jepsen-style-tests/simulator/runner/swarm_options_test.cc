@@ -166,6 +166,19 @@ TEST(SwarmOptionsTest, TheSlowestNetworkGetsLargeSnapshotChunks) {
   }
 }
 
+// With 20 ms for 500 bytes, the workloads write 40 KiB long before a snapshot has arrived.
+TEST(SwarmOptionsTest, TinyChunksOnLongLinksMayHoldBackMuchOfTheLog) {
+  const auto is_slow = [](const SwarmOptions& options) {
+    return options.world.network.delay_max >= Milliseconds(20) &&
+           options.world.member.node.snapshot_source.chunk_bytes < 1000;
+  };
+  EXPECT_TRUE(std::ranges::any_of(Drawn(), is_slow));
+  for (const SwarmOptions& options : Drawn()) {
+    if (!is_slow(options)) continue;
+    ASSERT_GE(options.world.member.node.snapshot_source.held_back_bytes_max, 1u << 20);
+  }
+}
+
 TEST(SwarmOptionsTest, NetworksAndDisksHaveSaneRanges) {
   for (const SwarmOptions& options : Drawn()) {
     const NetworkOptions& network = options.world.network;
