@@ -311,7 +311,14 @@
   BUG(kLargeMessageIsSilence, 283, "a leader counts as silent while its large message arrives", "restraint: election") \
   BUG(kBadLinksEndured, 284, "a leader with lossy or narrow links stays", "restraint: fault ignored") \
   BUG(kEarlyCampaignDeposes, 285, "restarted followers elect a leader before their distant leader reconnects", "restraint: election") \
-  BUG(kBusyLeaderReplaced, 286, "a leader hands over for late pings that its own load causes", "restraint: election")
+  BUG(kBusyLeaderReplaced, 286, "a leader hands over for late pings that its own load causes", "restraint: election") \
+  BUG(kRehearsalReplaces, 287, "a restored copy stops its source wherever it was founded", "unit test: jepsen-style-tests/simulator/forming/leftovers_test.cc") \
+  BUG(kLaterAddressCounts, 288, "a rehearsal stops a cluster that has since got a member at its address", "unit test: jepsen-style-tests/simulator/forming/leftovers_test.cc") \
+  BUG(kJoinNotWatched, 289, "another cluster starts to serve at the address of a spare", "unit test: jepsen-style-tests/simulator/forming/leftovers_test.cc") \
+  BUG(kClaimedAddressUsed, 290, "an old rehearsal starts to serve at an address of its source", "unit test: jepsen-style-tests/simulator/forming/leftovers_test.cc") \
+  BUG(kContradictionIgnored, 291, "a rolled-back majority overwrites the intact member", "unit test: jepsen-style-tests/simulator/forming/leftovers_test.cc") \
+  BUG(kEqualTermsTrusted, 292, "entries of a term that a rolled-back majority has used again count as equal", "unit test: jepsen-style-tests/simulator/forming/leftovers_test.cc") \
+  BUG(kContradictedCopyDeleted, 293, "a removed member deletes entries that a rolled-back majority lacks", "unit test: jepsen-style-tests/simulator/forming/leftovers_test.cc")
 // clang-format on
 
 namespace conclave {

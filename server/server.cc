@@ -210,7 +210,10 @@ absl::Status Server::StartMember(uint64_t seed) {
     AddTlsVitals(security_->expiry(), !config_.certs_dir.empty(), vitals);
     vitals.set_history_id(locator_->history().history().id());
     for (const uint64_t id : locator_->history().foreign_peers()) vitals.add_foreign_peers(id);
-    for (const std::string& url : locator_->successor_urls()) vitals.add_successor_urls(url);
+    for (const std::string& url : locator_->OccupiedUrls()) vitals.add_successor_urls(url);
+    for (const raft::NodeId id : locator_->ContradictedMembers()) {
+      vitals.add_contradicted_members(id.value());
+    }
     if (copies_) vitals.mutable_kept_copies()->Add(copies_->kept().begin(), copies_->kept().end());
     vitals.set_uses_join(!config_.join.empty());
     vitals.mutable_zookeeper()->set_lacks_auth_method(
@@ -223,15 +226,16 @@ absl::Status Server::StartMember(uint64_t seed) {
   options->vitals_transport = vitals_transport_.get();
   options->autopilot.transport = locator_->transport();
   options->autopilot.locate = std::bind_front(&MemberLocator::Locate, locator_);
-  guard_ = std::make_unique<RollbackGuard>(peers_.get());
+  guard_ = std::make_unique<RollbackGuard>(RollbackGuard::Parts{peers_.get(), peers_.get(), loop_,
+                                                                storage_->member.file_system,
+                                                                storage_->data_dir->member()});
   member_ = Member::Open(*std::move(options), lanes_.executors, clock_, &storage_->member,
                          guard_.get(), peers_.get());
   node_ = &member_->node();
   root_reset_ =
       std::make_unique<RootReset>(config_.data_dir + "/member", storage_->member.file_system,
                                   lanes_.executors.background, node_, audit_log_.get());
-  guard_->Watch(&node_->core(), [this] { OnRolledBack(); });
-  locator_->Attach(node_, peers_.get(),
+  locator_->Attach(node_, peers_.get(), guard_.get(),
                    {.urls_changed = [this] { UpdatePeers(); },
                     .disqualified = [this] { Disqualify(); },
                     .rolled_back = [this] { OnRolledBack(); },
@@ -263,9 +267,9 @@ absl::Status Server::StartClients() {
   const size_t body_bytes_max = HttpOptionsOf(config_, FrontEndOptions()).body_bytes_max;
   request_memory_ =
       std::make_unique<RequestMemory>(RequestMemory::LimitFor(body_bytes_max), body_bytes_max);
-  telemetry_ = std::make_unique<Telemetry>(config_, member_->methods(), loop_, node_, peers_.get(),
-                                           storage_, &member_->reply_budget(),
-                                           request_memory_.get(), member_->context().autopilot);
+  telemetry_ = std::make_unique<Telemetry>(
+      config_, member_->methods(), loop_, node_, peers_.get(), storage_, &member_->reply_budget(),
+      request_memory_.get(), member_->context().autopilot, locator_);
   AddTlsMetricsOf(security_->expiry(), telemetry_->registry());
 
   ServerContext shared;

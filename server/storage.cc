@@ -12,6 +12,7 @@
 #include "base/posix_clock.h"
 #include "base/random.h"
 #include "base/text.h"
+#include "kvstore/cluster_history.h"
 #include "kvstore/engine/leveldb_home.h"
 #include "raft/wal/reserve.h"
 #include "server/config/join_flags.h"
@@ -146,17 +147,18 @@ absl::StatusOr<bool> LeaveOthers(FileSystem& fs, Executor* lane, std::string_vie
   return true;
 }
 
-absl::Status BeginNewHistory(uint64_t cluster_id, bool replaces, uint64_t seed, Storage& storage) {
+absl::Status BeginNewHistory(uint64_t cluster_id, const PeerUrls& urls, uint64_t seed,
+                             Storage& storage) {
   const ClusterHistory old = LoadHistory(*storage.data_dir, storage.member).history();
-  return BeginHistory(
-      *storage.member.file_system, *storage.data_dir,
-      NewHistory(replaces ? old : ClusterHistory(), cluster_id,
-                 Random(seed).Stream("history").Next(), PosixClock().WallMilliseconds()));
+  return BeginHistory(*storage.member.file_system, *storage.data_dir,
+                      NewHistory(old, cluster_id, Random(seed).Stream("history").Next(),
+                                 PosixClock().WallMilliseconds(), urls));
 }
 
 // With an unchanged cluster ID, members that run with --join would learn that they were removed,
 // and replace their data with this member's.
-absl::Status ForceNewCluster(FileSystem& fs, Executor* lane, uint64_t seed, Storage& storage) {
+absl::Status ForceNewCluster(FileSystem& fs, const ServerConfig& config, Executor* lane,
+                             uint64_t seed, Storage& storage) {
   const Identity& self = storage.data_dir->identity();
   if (self.managed ||
       HistoryOf(storage.member.recovered, *storage.member.store, self.member_id).has_roster) {
@@ -171,13 +173,14 @@ absl::Status ForceNewCluster(FileSystem& fs, Executor* lane, uint64_t seed, Stor
               "before the next start"
             : "--force-new-cluster: this member is already the only member of its cluster; remove "
               "the flag, or the next start will remove any members added in the meantime");
-  return *left ? BeginNewHistory(self.cluster_id, /*replaces=*/true, seed, storage)
+  return *left ? BeginNewHistory(self.cluster_id, ToStrings(config.initial_advertise_peer_urls),
+                                 seed, storage)
                : absl::OkStatus();
 }
 
 // The ID changes last, so that the flag still matches after a crash in between.
 absl::Status RecoverCluster(FileSystem& fs, const ServerConfig& config, Executor* lane,
-                            bool replaces, uint64_t seed, Storage& storage) {
+                            const PeerUrls& urls, uint64_t seed, Storage& storage) {
   absl::Status status = LeaveOthers(fs, lane, "--recover", storage).status();
   if (!status.ok()) return status;
   const absl::StatusOr<kv::RaisedRevision> raised =
@@ -189,7 +192,7 @@ absl::Status RecoverCluster(FileSystem& fs, const ServerConfig& config, Executor
   if (status.ok()) status = OpenStore(fs, StoreOptionsOf(config, seed), storage);
   if (status.ok()) status = storage.member.RecoverLog(storage.data_dir->identity().member_id);
   const uint64_t cluster_id = Random(seed).Stream("recovered cluster").Next() | 1;
-  if (status.ok()) status = BeginNewHistory(cluster_id, replaces, seed, storage);
+  if (status.ok()) status = BeginNewHistory(cluster_id, urls, seed, storage);
   if (status.ok()) status = storage.data_dir->ChangeClusterId(cluster_id);
   if (!status.ok()) return status;
   storage.notes.push_back(fmt::format(
@@ -225,6 +228,28 @@ absl::Status CheckNotStartedAlone(const ServerConfig& config, const Storage& sto
       joins ? "start it with --cluster-size=1, empty the others, and run conclavectl cluster resize"
             : "start it without --initial-cluster, empty the others, and add them with conclavectl "
               "member add"));
+}
+
+// A forced cluster keeps the ID of its source, and tells every old member that dials it that it was
+// removed. A rehearsal of that would stop the source from the address of any of its members.
+absl::Status CheckNotForcedElsewhere(const ServerConfig& config, const Storage& storage) {
+  const ClusterHistory history = LoadHistory(*storage.data_dir, storage.member).history();
+  const auto was_forced_at = [&history](const std::string& url) {
+    return std::ranges::count(history.founded_at(), AddressHash(url)) != 0;
+  };
+  const raft::NodeId self = storage.data_dir->identity().member_id;
+  if (!kv::Replaces(history, history.cluster_id()) || history.founded_at().empty() ||
+      config.initial_cluster.size() < 2 ||
+      std::ranges::any_of(ToStrings(config.initial_advertise_peer_urls), was_forced_at) ||
+      !HistoryOf(storage.member.recovered, *storage.member.store, self).alone) {
+    return absl::OkStatus();
+  }
+  return absl::FailedPreconditionError(fmt::format(
+      "--data-dir: {} holds a cluster of one member, which --force-new-cluster has made at another "
+      "address, but --initial-cluster describes a larger cluster; if that was a rehearsal, empty "
+      "the "
+      "directory; if the member has moved, start it without --initial-cluster",
+      config.data_dir));
 }
 
 // A restore with only --data-dir makes a cluster of one member at a default URL. The member starts
@@ -306,13 +331,14 @@ absl::StatusOr<Storage> OpenStorage(FileSystem& fs, const ServerConfig& config,
   WarnIfRestoredWithOtherFlags(config, storage);
   const Identity& self = storage.data_dir->identity();
   if (config.recover == RecoverText(self.cluster_id, self.member_id.value())) {
-    const absl::StatusOr<bool> replaces = identity.check_recovery(storage);
-    if (!replaces.ok()) return replaces.status();
-    status = RecoverCluster(fs, config, lane, *replaces, seed, storage);
+    const absl::StatusOr<PeerUrls> urls = identity.check_recovery(storage);
+    if (!urls.ok()) return urls.status();
+    status = RecoverCluster(fs, config, lane, *urls, seed, storage);
   } else if (config.force_new_cluster) {
-    status = ForceNewCluster(fs, lane, seed, storage);
+    status = ForceNewCluster(fs, config, lane, seed, storage);
   } else {
     status = CheckNotStartedAlone(config, storage);
+    status.Update(CheckNotForcedElsewhere(config, storage));
     if (!config.recover.empty()) {
       storage.notes.push_back(fmt::format("--recover: ignored, because this member is {}",
                                           RecoverText(self.cluster_id, self.member_id.value())));

@@ -34,9 +34,8 @@ struct IdentitySource {
   // If there is data, but it has never heard of a leader.
   absl::FunctionRef<absl::StatusOr<Identity>(const Identity& made_as)> of_misled;
   // Before --recover changes anything. See CheckRecovery.
-  std::function<absl::StatusOr<bool>(const Storage&)> check_recovery = [](const Storage&) {
-    return true;
-  };
+  std::function<absl::StatusOr<std::vector<std::string>>(const Storage&)> check_recovery =
+      [](const Storage&) { return std::vector<std::string>(); };
 };
 
 // Errors are one line for the user. `lane` is where the log's completions will run.

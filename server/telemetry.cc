@@ -93,13 +93,14 @@ void ReadBudget(const ReplyBudget& budget, ServerReading& reading) {
 Telemetry::Telemetry(const ServerConfig& config, const DispatchTable& methods, const Executor* lane,
                      Node* node, PeerNetwork* peers, Storage* storage,
                      const ReplyBudget* reply_budget, const RequestMemory* request_memory,
-                     const Autopilot* autopilot)
+                     const Autopilot* autopilot, const MemberLocator* locator)
     : node_(node),
       peers_(peers),
       storage_(storage),
       reply_budget_(reply_budget),
       request_memory_(request_memory),
       autopilot_(autopilot),
+      locator_(locator),
       quota_bytes_(QuotaBytesOf(config)),
       grpc_(registry_, methods.All(), config.metrics == "extensive"),
       server_(registry_,
@@ -199,6 +200,8 @@ ServerReading Telemetry::Read() const {
   ReadWriteFailures(*node_, reading);
   ReadPeers(*peers_, reading);
   ReadRoster(autopilot_->Describe(), node_->id(), reading);
+  reading.occupied_addresses = locator_->OccupiedUrls().size();
+  reading.contradicted_members = locator_->ContradictedMembers().size();
   return reading;
 }
 

@@ -14,6 +14,7 @@
 #include "server/config/config.h"
 #include "server/http2/http_route.h"
 #include "server/http2/request_memory.h"
+#include "server/membership/startup/member_locator.h"
 #include "server/metrics/grpc_metrics.h"
 #include "server/metrics/probe_metrics.h"
 #include "server/metrics/registry.h"
@@ -29,7 +30,8 @@ class Telemetry {
   // Nothing is owned; `methods` must be complete. Becomes the log's sync observer.
   Telemetry(const ServerConfig& config, const DispatchTable& methods, const Executor* lane,
             Node* node, PeerNetwork* peers, Storage* storage, const ReplyBudget* reply_budget,
-            const RequestMemory* request_memory, const Autopilot* autopilot);
+            const RequestMemory* request_memory, const Autopilot* autopilot,
+            const MemberLocator* locator);
   ~Telemetry();
   Telemetry(const Telemetry&) = delete;
   Telemetry& operator=(const Telemetry&) = delete;
@@ -61,6 +63,7 @@ class Telemetry {
   const ReplyBudget* const reply_budget_;
   const RequestMemory* const request_memory_;
   const Autopilot* const autopilot_;
+  const MemberLocator* const locator_;
   const int64_t quota_bytes_;
   MetricRegistry registry_;
   GrpcMetrics grpc_;

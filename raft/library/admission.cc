@@ -11,7 +11,8 @@ namespace conclave::raft::library {
 namespace {
 
 constexpr int kRandomBits = 21;
-constexpr size_t kClaimBytesMax = 1024;
+constexpr size_t kClaimBytesMax = 1024;  // without the extension
+constexpr size_t kDataIdBytes = sizeof(uint64_t);
 
 // The IDs of release 0.4.0 are odd, and have no time.
 uint64_t CreationTime(uint64_t data_id) { return data_id % 2 == 1 ? 0 : data_id >> kRandomBits; }
@@ -28,7 +29,7 @@ uint64_t NewDataId(int64_t wall_milliseconds, uint64_t random) {
          (random & ((uint64_t{1} << kRandomBits) - 2));
 }
 
-std::string ClaimFor(const MemberTable& table, NodeId peer) {
+std::string ClaimFor(const MemberTable& table, NodeId peer, const ClaimExtension& extension) {
   std::string claim;
   PutVarint(claim, table.recovery_id);
   for (const auto& [id, data_id] : table.started) {
@@ -36,7 +37,32 @@ std::string ClaimFor(const MemberTable& table, NodeId peer) {
     PutVarint(claim, id.value());
     PutFixed64(claim, data_id);
   }
+  // Earlier releases read the extension as data IDs of member 0, and ignore them.
+  std::string bytes;
+  PutByte(bytes, extension.peer_is_only_listed ? 1 : 0);
+  PutByte(bytes, extension.may_yield ? 1 : 0);
+  bytes += extension.commits;
+  bytes.resize((bytes.size() + kDataIdBytes - 1) / kDataIdBytes * kDataIdBytes);
+  for (size_t offset = 0; offset < bytes.size(); offset += kDataIdBytes) {
+    PutVarint(claim, kNoNode.value());
+    claim.append(bytes, offset, kDataIdBytes);
+  }
   return claim;
+}
+
+ClaimExtension ExtensionOf(const server::Hello& hello) {
+  const std::string claim = server::ClaimOf(hello);
+  ByteReader reader(claim);
+  reader.Varint();  // the recovery ID
+  std::string bytes;
+  while (reader.ok() && reader.remaining() > 0) {
+    const NodeId id(reader.Varint());
+    const std::string_view part = reader.Take(kDataIdBytes);
+    if (id == kNoNode) bytes += part;
+  }
+  if (bytes.size() < kDataIdBytes) return {};
+  return {
+      .peer_is_only_listed = bytes[0] != 0, .may_yield = bytes[1] != 0, .commits = bytes.substr(2)};
 }
 
 bool PredatesRecovery(MemberTable table, const server::Hello& hello) {
@@ -65,7 +91,23 @@ Admission Admit(const MemberTable& table, NodeId self, const server::Hello& hell
     admission = {LostData(id), CreationTime(data_id) < CreationTime(table.started.at(id))};
     if (admission.proves_loss) break;
   }
+  if (admission.rejection.empty() && ExtensionOf(hello).peer_is_only_listed &&
+      hello.cluster_id != table.NetworkId() && hello.to == self &&
+      table.members.contains(hello.from) && !table.started.contains(hello.from)) {
+    admission = {
+        fmt::format("member {} has the data of a cluster without member {}; to extend that "
+                    "cluster, call AddMember there, and start with an empty directory and "
+                    "Options::join",
+                    HexId(hello.from), HexId(self)),
+        CreationTime(server::InstanceOf(hello)) < CreationTime(table.started.at(self))};
+  }
   return admission;
+}
+
+bool FormsSecondCluster(const MemberTable& table, NodeId self, const server::Hello& hello) {
+  const bool yields = ExtensionOf(hello).may_yield && CreationTime(table.started.at(self)) <
+                                                          CreationTime(server::InstanceOf(hello));
+  return hello.cluster_id != table.NetworkId() && hello.to == self && !yields;
 }
 
 }  // namespace conclave::raft::library

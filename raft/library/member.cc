@@ -62,7 +62,7 @@ absl::Status Member::Start() {
     return !superseded_ && LoggedTable().removed.contains(id);
   };
   network.removed = [this] { OnRemoved(); };
-  network.claim_for = [this](NodeId peer) { return ClaimFor(LoggedTable(), peer); };
+  network.claim_for = std::bind_front(&Member::Claim, this);
   network.foreign_member = [this](const server::Hello& hello) {
     if (PredatesRecovery(LoggedTable(), hello)) return !superseded_;
     CheckCaller(hello);
@@ -78,15 +78,19 @@ absl::Status Member::Start() {
                                     [this](std::string_view, server::PeerCalls::Answer answer) {
                                       answer(LoggedTable().Encode());
                                     });
+  guard_ = std::make_unique<server::RollbackGuard>(
+      server::RollbackGuard::Parts{&host_.network->transport(), &host_.network->calls(), host_.main,
+                                   host_.fs, options_.directory});
   const server::Replica::Parts parts{.main = host_.main,
                                      .background = host_.background,
                                      .wal = storage_->wal.get(),
-                                     .transport = &host_.network->transport(),
+                                     .transport = guard_.get(),
                                      .peers = &host_.network->calls(),
                                      .machine = &machine_,
                                      .owner = this};
   replica_ = std::make_unique<server::Replica>(ReplicaOptionsOf(host_), parts,
                                                std::move(storage_->recovered));
+  guard_->Watch(&core(), {.rolled_back = nullptr, .contradicted = [this] { OnContradicted(); }});
   OnTableChanged();
   replica_->Start();
   Tick();
@@ -97,6 +101,7 @@ void Member::Stop() {
   machine_.Cancel();
   saver_.Cancel();
   replica_ = nullptr;
+  guard_ = nullptr;
   waiting_.clear();
 }
 
@@ -122,7 +127,7 @@ void Member::Read(bool linearizable, Task query, Reply<absl::Status> reply) {
         [this, task = std::move(task)]() mutable { host_.apply->Post(std::move(task)); });
   };
   if (linearizable) return AwaitRead(std::move(run));
-  run(absl::OkStatus());
+  run(contradicted_ ? serving_ : absl::OkStatus());
 }
 
 void Member::Snapshot(Reply<SnapshotSaver::Result> reply) {
@@ -350,27 +355,63 @@ void Member::StopServing(const std::string& reason) {
   SetLeader(kNoNode);
 }
 
+void Member::Supersede(const std::string& reason) {
+  superseded_ = true;
+  StopServing(reason);
+  host_.main->Post([this] { OnTableChanged(); });  // the network may be calling
+  host_.background->Post([this, reason] {
+    if (const absl::Status status = Storage::Supersede(host_, reason); !status.ok())
+      host_.Log(MessageOf(status));
+  });
+}
+
+void Member::OnContradicted() {
+  contradicted_ = true;
+  Supersede(
+      "the leader contradicts commands that this member has committed, because the disks of a "
+      "majority were rolled back; it keeps the commands that they have lost");
+}
+
+bool Member::IsIntended(const MemberTable& table) const {
+  return !options_.create_if_missing && table.started.contains(id_);
+}
+
+bool Member::IsOnlyListed(const MemberTable& table, NodeId id) const {
+  return options_.members.contains(id.value()) && !table.members.contains(id) &&
+         !table.removed.contains(id);
+}
+
+std::string Member::Claim(NodeId peer) {
+  const MemberTable table = LoggedTable();
+  return ClaimFor(table, peer,
+                  {.peer_is_only_listed = IsOnlyListed(table, peer),
+                   .may_yield = !IsIntended(table) && !table.started.contains(peer),
+                   .commits = guard_->ClaimFor(peer)});
+}
+
 // A member that started with an empty directory while the others were down is caught only here.
 std::string Member::CheckCaller(const server::Hello& hello) {
   if (superseded_) return std::string(MessageOf(serving_));
   MemberTable table = LoggedTable();
   // A working cluster that was created on purpose outranks an earlier one on the same addresses.
-  const bool intended = !options_.create_if_missing && table.started.contains(id_);
+  const bool intended = IsIntended(table);
   table.started[id_] = storage_->data_id;
   const Admission admission = Admit(table, id_, hello);
   if (admission.proves_loss && !intended && !SEEDED_BUG(kEarlierDataIgnored)) {
-    const std::string reason =
+    Supersede(
         fmt::format("this member belongs to a second cluster, because member {} reports that {}",
-                    HexId(hello.from), admission.rejection);
-    superseded_ = true;
-    StopServing(reason);
-    OnTableChanged();
-    host_.background->Post([this, reason] {
-      if (const absl::Status status = Storage::Supersede(host_, reason); !status.ok())
-        host_.Log(MessageOf(status));
-    });
+                    HexId(hello.from), admission.rejection));
+  } else if (serving_.ok() && IsOnlyListed(table, hello.from) &&
+             FormsSecondCluster(table, id_, hello)) {
+    StopServing(fmt::format(
+        "this member's data belongs to a cluster without member {}, but that member runs another "
+        "cluster with this one; to keep this data, stop the other members, empty their directories "
+        "and add them with AddMember",
+        HexId(hello.from)));
   }
-  return admission.rejection;
+  if (!admission.rejection.empty() || hello.cluster_id != table.NetworkId())
+    return admission.rejection;
+  return guard_->Admit(hello.from, ExtensionOf(hello).commits);
 }
 
 }  // namespace conclave::raft::library

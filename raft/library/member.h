@@ -20,6 +20,7 @@
 #include "raft/library/user_machine.h"
 #include "raft/replica/promotion.h"
 #include "raft/replica/replica.h"
+#include "raft/replica/rollback_guard.h"
 
 namespace conclave::raft::library {
 
@@ -76,6 +77,14 @@ class Member : private server::ReplicaOwner, private UserMachine::Observer {
   void OnRemoved();
   // Rejects all later requests, except stale reads and snapshots.
   void StopServing(const std::string& reason);
+  // Stops serving, leaves the cluster, and makes every later start fail.
+  void Supersede(const std::string& reason);
+  void OnContradicted();
+  std::string Claim(NodeId peer);
+  // Returns true if this member's cluster was created on purpose, and has worked.
+  bool IsIntended(const MemberTable& table) const;
+  // Returns true if `id` is in Options::members, but has never been in `table`.
+  bool IsOnlyListed(const MemberTable& table, NodeId id) const;
   // Returns why the sender of `hello` may not connect, or an empty string. Leaves the cluster if
   // the hello proves that it is a second one.
   std::string CheckCaller(const server::Hello& hello);
@@ -98,10 +107,12 @@ class Member : private server::ReplicaOwner, private UserMachine::Observer {
   absl::Status serving_;  // or the error of each request
   bool removed_ = false;
   bool superseded_ = false;
+  bool contradicted_ = false;
   bool own_command_pending_ = false;
   uint64_t snapshots_restored_ = 0;
   std::set<NodeId> upgraded_;  // the peers that last connected with a release after 0.4.0
   std::map<uint64_t, Reply<Result>> waiting_;  // by request ID
+  std::unique_ptr<server::RollbackGuard> guard_;
   std::unique_ptr<server::Replica> replica_;
 };
 

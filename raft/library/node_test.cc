@@ -279,6 +279,86 @@ TEST_F(RaftNodeTest, EmptiedMemberThatStartsFirstCannotElectAStaleOne) {
   EXPECT_EQ(Read(3), "oldnew");
 }
 
+TEST_F(RaftNodeTest, AMemberThatARolledBackMajorityContradictsKeepsItsCommands) {
+  StartCluster(3);
+  Append(1, 1, "old");
+  for (const uint64_t id : {2, 3}) ASSERT_EQ(Read(id), "old");
+  running_.clear();
+  const auto image_of = [&](uint64_t id) { return OptionsOf(id).directory + ".image"; };
+  for (const uint64_t id : {1, 2}) {
+    std::filesystem::copy(OptionsOf(id).directory, image_of(id),
+                          std::filesystem::copy_options::recursive);
+  }
+  for (const uint64_t id : {1, 2, 3}) ASSERT_EQ(Start(OptionsOf(id)), absl::OkStatus());
+  Append(3, 1, "new");
+  running_.clear();
+  for (const uint64_t id : {1, 2}) {
+    std::filesystem::remove_all(OptionsOf(id).directory);
+    std::filesystem::rename(image_of(id), OptionsOf(id).directory);
+    ASSERT_EQ(Start(OptionsOf(id)), absl::OkStatus());
+  }
+  OutrunStoppedMembers(1, 2);
+  const uint64_t term = node(1).status().term;
+
+  ASSERT_EQ(Start(OptionsOf(3)), absl::OkStatus());
+  ASSERT_TRUE(Eventually([&] { return !node(3).ReadStale([] {}).ok(); }));
+  EXPECT_THAT(node(3).Submit("x").status().ToString(), HasSubstr("rolled back"));
+  Append(1, 1);
+  EXPECT_EQ(node(1).status().term, term);
+  running_.clear();
+  EXPECT_THAT(Start(OptionsOf(3)).ToString(), HasSubstr("call Node::Recover"));
+  ASSERT_EQ(Node::Recover(OptionsOf(3)).status(), absl::OkStatus());
+  ASSERT_EQ(Start(OptionsOf(3)), absl::OkStatus());
+  EXPECT_EQ(Read(3), "oldnew");
+}
+
+// Member 1 has run alone, and all three are then started with one list, without AddMember.
+class LongerListTest : public RaftNodeTest {
+ protected:
+  void StartAll(bool create_if_missing) {
+    StartCluster(1);
+    Append(1, 1, "old");
+    running_.clear();
+    for (const uint64_t id : {2, 3}) addresses_[id] = FreeAddress();
+    for (const uint64_t id : {2, 3}) ASSERT_EQ(Node::Create(OptionsOf(id)), absl::OkStatus());
+    for (const uint64_t id : {2, 3}) {
+      Options options = OptionsOf(id);
+      options.create_if_missing = create_if_missing;
+      ASSERT_EQ(Start(options), absl::OkStatus());
+    }
+    for (const uint64_t id : {2, 3}) Append(id, 1);
+    ASSERT_EQ(Start(OptionsOf(1)), absl::OkStatus());
+  }
+  bool Stops(uint64_t id) {
+    return Eventually([&] { return absl::IsFailedPrecondition(node(id).Read([] {})); });
+  }
+};
+
+TEST_F(LongerListTest, TheClusterThatFormedByItselfStops) {
+  StartAll(/*create_if_missing=*/true);
+  EXPECT_TRUE(Stops(2));
+  EXPECT_TRUE(Stops(3));
+  EXPECT_EQ(Read(1), "old");
+}
+
+TEST_F(LongerListTest, TheOldMemberStopsForAClusterThatWasCreatedOnPurpose) {
+  StartAll(/*create_if_missing=*/false);
+  EXPECT_TRUE(Stops(1));
+  EXPECT_EQ(Read(2), "xx");
+}
+
+TEST_F(LongerListTest, AListThatIsAheadOfAddMemberStopsNoMember) {
+  StartCluster(1);
+  Append(1, 1, "old");
+  running_.clear();
+  addresses_[2] = FreeAddress();
+  ASSERT_EQ(Start(OptionsOf(1)), absl::OkStatus());
+  ASSERT_EQ(node(1).AddMember(2, addresses_[2]), absl::OkStatus());
+  Join(2);
+  Append(2, 1, "new");
+  EXPECT_EQ(Read(1), "oldnew");
+}
+
 TEST_F(RaftNodeTest, CreatesAClusterOnlyOnRequestAndOnce) {
   addresses_ = {{1, FreeAddress()}};
   Options options = OptionsOf(1);

@@ -58,6 +58,7 @@ absl::StatusOr<uint64_t> RecoverCluster(const Host& host, Storage& storage) {
         fmt::format("cannot recover member {}: the member at {} is running; stop all members first",
                     options.id, address));
   }
+  if (absl::Status status = Storage::BeginNewHistory(host); !status.ok()) return status;
   if (storage.wal == nullptr) {
     if (absl::Status status = storage.StartLogAtSnapshot(host); !status.ok()) return status;
   }

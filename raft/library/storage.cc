@@ -9,6 +9,7 @@
 #include "base/text.h"
 #include "raft/library/admission.h"
 #include "raft/library/first_start.h"
+#include "raft/replica/commit_marks_file.h"
 #include "raft/replica/log_recovery.h"
 
 namespace conclave::raft::library {
@@ -83,10 +84,10 @@ absl::Status Storage::Open(const Host& host, Purpose purpose) {
   absl::StatusOr<std::unique_ptr<DirectoryLock>> locked = fs.Lock(directory);
   if (!locked.ok()) return locked.status();
   lock = *std::move(locked);
-  if (const auto reason = ReadFile(fs, PathOf(host, kSupersededFile)); reason.ok()) {
-    return absl::DataLossError(
-        fmt::format("{}; to keep this data instead, stop the other cluster and delete {}", *reason,
-                    PathOf(host, kSupersededFile)));
+  const absl::StatusOr<std::string> reason = ReadFile(fs, PathOf(host, kSupersededFile));
+  if (reason.ok() && purpose != Purpose::kRecover) {
+    return absl::DataLossError(fmt::format(
+        "{}; to keep this data instead, stop the other members and call Node::Recover", *reason));
   }
   snapshots = std::make_unique<SnapshotStore>(&fs, directory);
   data_id = NewDataId(host.clock->WallMilliseconds(), host.replica.seed);
@@ -196,6 +197,11 @@ absl::Status Storage::Confirm(const Host& host) { return RemoveDurably(host, kCr
 
 absl::Status Storage::WriteDataId(const Host& host, uint64_t id) {
   return ReplaceFile(*host.fs, PathOf(host, kDataIdFile), HexId(id));
+}
+
+absl::Status Storage::BeginNewHistory(const Host& host) {
+  const absl::Status status = server::RemoveCommitMarks(*host.fs, host.options->directory);
+  return status.ok() ? RemoveDurably(host, kSupersededFile) : status;
 }
 
 absl::Status Storage::Supersede(const Host& host, std::string_view reason) {

@@ -25,6 +25,8 @@ struct Storage {
   static absl::Status Confirm(const Host& host);
   // Stores the data ID, without which the member does not start.
   static absl::Status WriteDataId(const Host& host, uint64_t id);
+  // Forgets what ties the data to the cluster from before a recovery.
+  static absl::Status BeginNewHistory(const Host& host);
   // Makes every later start fail with `reason`.
   static absl::Status Supersede(const Host& host, std::string_view reason);
   // Records, without a sync, that the next start may apply the log up to `entry`. Apply executor.

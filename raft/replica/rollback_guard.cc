@@ -1,39 +1,252 @@
-#include "server/membership/startup/rollback_guard.h"
+#include "raft/replica/rollback_guard.h"
 
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <tuple>
 #include <utility>
 #include <variant>
 
-namespace conclave::server {
+#include "base/coding.h"
+#include "base/seeded_bug.h"
+#include "base/text.h"
+#include "raft/core/state.h"
+#include "raft/replica/commit_marks_file.h"
 
-void RollbackGuard::Watch(const raft::Core* core, Task rolled_back) {
-  core_ = core;
-  rolled_back_ = std::move(rolled_back);
+namespace conclave::server {
+namespace {
+
+// The latest mark in the file is at most this old after a crash of the process.
+constexpr Duration kGuardTick = Milliseconds(200);
+// A hello has little space. A call carries all marks.
+constexpr size_t kMarksInHello = 9;
+
+// The marks would also catch the mutant that accepts other histories.
+bool IgnoresContradictions() {
+  return SEEDED_BUG(kContradictionIgnored) || SEEDED_BUG(kHistoriesNotCompared);
 }
+
+struct PeerClaim {
+  raft::NodeId sender;
+  bool has_leader = false;
+  std::vector<CommitMark> marks = {};  // the last one is the latest
+};
+
+PeerClaim DecodeClaim(std::string_view bytes) {
+  ByteReader reader(bytes);
+  PeerClaim claim{.sender = raft::NodeId(reader.Varint())};
+  claim.has_leader = reader.Byte() != 0;
+  if (reader.ok()) claim.marks = DecodeMarks(bytes.substr(reader.offset()));
+  return claim;
+}
+
+}  // namespace
+
+RollbackGuard::~RollbackGuard() {
+  *alive_ = false;
+  parts_.peers->SetHandler(PeerMethod::kCommitMarks, nullptr);
+}
+
+void RollbackGuard::Watch(const raft::Core* core, Events events) {
+  core_ = core;
+  events_ = std::move(events);
+  marks_ = CommitMarks(ReadCommitMarks(*parts_.fs, parts_.folder), core_->state().log);
+  saved_index_ = marks_.latest().index;
+  parts_.peers->SetHandler(PeerMethod::kCommitMarks,
+                           [this](std::string_view request, PeerCalls::Answer answer) {
+                             const raft::NodeId peer = DecodeClaim(request).sender;
+                             Admit(peer, request);
+                             answer(Claim(peer, CommitMarks::kMarksMax));
+                           });
+  Tick();
+}
+
+// ---- Claims. ----
+
+std::string RollbackGuard::ClaimFor(raft::NodeId peer) { return Claim(peer, kMarksInHello); }
+
+// The witness lets a peer see a contradiction that the other marks may not show.
+std::string RollbackGuard::Claim(raft::NodeId peer, size_t marks_max) {
+  if (core_ == nullptr) return "";
+  Observe();
+  std::vector<CommitMark> marks = marks_.Last(marks_max);
+  if (const auto witness = witnesses_.find(peer); witness != witnesses_.end()) {
+    marks.insert(marks.begin(), witness->second);
+  }
+  std::string claim;
+  PutVarint(claim, core_->state().config.id.value());
+  PutByte(claim, !isolated_ && core_->state().LeaderId() != raft::kNoNode ? 1 : 0);
+  EncodeMarks(marks, claim);
+  return claim;
+}
+
+std::string RollbackGuard::Admit(raft::NodeId peer, std::string_view bytes) {
+  const PeerClaim claim = DecodeClaim(bytes);
+  peer_commits_.erase(peer);
+  witnesses_.erase(peer);
+  if (claim.marks.empty() || IgnoresContradictions()) return "";
+  Observe();
+  const auto witness = marks_.FindContradiction(claim.marks, core_->state().log);
+  if (!witness.has_value()) {
+    peer_commits_[peer] = claim.marks.back();
+    has_unsaved_marks_ |= marks_.Adopt(claim.marks);
+    Save();
+    return "";
+  }
+  witnesses_[peer] = *witness;
+  const raft::NodeId leader = core_->state().LeaderId();
+  if (claim.has_leader && (leader == raft::kNoNode || leader == peer)) Report(events_.contradicted);
+  return fmt::format(
+      "member {} and member {} have committed different entries at index {}, because the disks of "
+      "a majority were rolled back; both keep their data",
+      HexId(peer), HexId(core_->state().config.id), witness->index.value());
+}
+
+std::set<raft::NodeId> RollbackGuard::ContradictingMembers() const {
+  std::set<raft::NodeId> members;
+  for (const auto& [peer, witness] : witnesses_) {
+    if (core_->configuration().Contains(peer)) members.insert(peer);
+  }
+  return members;
+}
+
+void RollbackGuard::Report(const std::function<void()>& event) {
+  if (!std::exchange(isolated_, true)) event();
+}
+
+// ---- Raft messages. ----
 
 void RollbackGuard::SetReceiver(Receiver receiver) {
   if (receiver.received) {
     receiver.received =
         [this, pass = std::move(receiver.received)](std::vector<raft::Message>& messages) mutable {
-          for (const raft::Message& message : messages) Inspect(message);
+          std::erase_if(messages, [this](const raft::Message& one) { return !Inspect(one); });
           if (!isolated_) pass(messages);
         };
   }
-  network_->SetReceiver(std::move(receiver));
+  parts_.network->SetReceiver(std::move(receiver));
 }
 
 void RollbackGuard::Send(std::vector<raft::Message> messages) {
-  if (!isolated_) network_->Send(std::move(messages));
+  if (isolated_) return;
+  Observe();
+  if (!witnesses_.empty()) {
+    std::erase_if(messages, [this](const auto& one) { return witnesses_.contains(one.to); });
+  }
+  parts_.network->Send(std::move(messages));
+}
+
+// Members whose disks are old could elect one of them, although they know of later commits. In any
+// other cluster, a candidate that lacks a committed entry cannot win anyway.
+bool RollbackGuard::Inspect(const raft::Message& message) {
+  if (isolated_ || witnesses_.contains(message.from)) return false;
+  const raft::MemoryLog& log = core_->state().log;
+  if (const auto* request = std::get_if<raft::AppendRequest>(&message.body)) {
+    return InspectAppend(*request);
+  }
+  if (const auto* heartbeat = std::get_if<raft::Heartbeat>(&message.body)) {
+    InspectHeartbeat(message.term, *heartbeat);
+  } else if (const auto* request = std::get_if<raft::VoteRequest>(&message.body)) {
+    return !log.NoMoreUpToDateThan(request->last_index, request->last_term) ||
+           !LacksPeersCommit(request->last_term, request->last_index);
+  } else if (const auto* response = std::get_if<raft::VoteResponse>(&message.body)) {
+    return !response->granted || !LacksPeersCommit(log.last_term(), log.last_index());
+  }
+  return true;
+}
+
+bool RollbackGuard::LacksPeersCommit(raft::Term last_term, raft::LogIndex last_index) const {
+  return std::ranges::any_of(peer_commits_, [&](const auto& entry) {
+    return std::tuple(last_term, last_index) < std::tuple(entry.second.term, entry.second.index);
+  });
 }
 
 // A leader limits a heartbeat's commit index to the entries that the receiver has acknowledged. An
 // incomplete log is known to be damaged, and the leader repairs it.
-void RollbackGuard::Inspect(const raft::Message& message) {
-  const auto* const heartbeat = std::get_if<raft::Heartbeat>(&message.body);
-  if (isolated_ || heartbeat == nullptr || message.term < core_->term()) return;
-  const bool lost = heartbeat->commit > core_->last_index() && !core_->Status().incomplete;
-  if (!std::exchange(suspected_, lost) || !lost) return;
-  Isolate();
-  rolled_back_();
+void RollbackGuard::InspectHeartbeat(raft::Term term, const raft::Heartbeat& heartbeat) {
+  if (events_.rolled_back == nullptr || term < core_->term()) return;
+  const bool lost = heartbeat.commit > core_->last_index() && !core_->Status().incomplete;
+  if (std::exchange(suspected_, lost) && lost) Report(events_.rolled_back);
+}
+
+// The core would overwrite the entries that it does not know as committed, which after a crash can
+// be many. A deposed leader may send such entries too, so only one that it has committed is proof.
+// This also finds the leaders of earlier releases, which send no marks.
+bool RollbackGuard::InspectAppend(const raft::AppendRequest& request) {
+  if (IgnoresContradictions()) return true;
+  const CommitMark& latest = marks_.latest();
+  const raft::MemoryLog& log = core_->state().log;
+  const auto agrees = [&](raft::LogIndex index, raft::Term term) {
+    const bool differs = index <= latest.index && log.TermAt(index).value_or(term) != term;
+    if (!differs && !Contradict(latest, {.index = index, .term = term})) return true;
+    if (index <= request.commit) Report(events_.contradicted);
+    return false;
+  };
+  if (!agrees(request.prev_index, request.prev_term)) return false;
+  return request.prev_index >= latest.index ||
+         std::ranges::all_of(request.entries,
+                             [&](const raft::Entry& one) { return agrees(one.index, one.term); });
+}
+
+// ---- The marks. ----
+
+void RollbackGuard::Observe() {
+  if (core_ == nullptr) return;
+  const raft::CoreState& state = core_->state();
+  if (!marks_.Observe(state.log, std::min(state.commit, state.durable))) return;
+  has_unsaved_marks_ = true;
+  compared_.clear();
+}
+
+// A contradiction can also arise between peers that are already connected.
+void RollbackGuard::Tick() {
+  if (isolated_) return;
+  parts_.executor->RunAt(parts_.executor->Now() + kGuardTick, [this, alive = alive_] {
+    if (*alive) Tick();
+  });
+  Observe();
+  Save();
+  const raft::Configuration& configuration = core_->configuration();
+  const bool votes = configuration.IsVoter(core_->state().config.id);
+  for (const raft::NodeId peer : configuration.Members()) {
+    if (!votes && !configuration.IsVoter(peer)) continue;
+    if (!parts_.peers->ConnectedSince(peer).has_value()) {
+      compared_.erase(peer);
+    } else if (compared_.insert(peer).second) {
+      Compare(peer);
+    }
+  }
+}
+
+// It repeats while the peers disagree, until one of them has a leader and the other stops.
+void RollbackGuard::Compare(raft::NodeId peer) {
+  parts_.peers->CallPeer(peer, PeerMethod::kCommitMarks, Claim(peer, CommitMarks::kMarksMax),
+                         10 * core_->state().config.election_timeout,
+                         [this, alive = alive_, peer](const absl::StatusOr<std::string>& claim) {
+                           if (!*alive) return;
+                           const bool repeats = claim.ok() ? !Admit(peer, *claim).empty()
+                                                           : !absl::IsUnimplemented(claim.status());
+                           if (repeats) compared_.erase(peer);
+                         });
+}
+
+// After an error, such as a full disk, it waits for the next commit and then writes all marks.
+void RollbackGuard::Save() {
+  if (saving_ || (!has_unsaved_marks_ && saved_index_ == marks_.latest().index)) return;
+  saving_ = true;
+  saved_index_ = marks_.latest().index;
+  const bool all = std::exchange(has_unsaved_marks_, false) || !file_is_complete_;
+  parts_.fs->RunInBackground(
+      [fs = parts_.fs, folder = parts_.folder, marks = marks_.Last(), all] {
+        return all ? WriteCommitMarks(*fs, folder, marks)
+                   : WriteLatestMark(*fs, folder, marks.back());
+      },
+      parts_.executor,
+      [this, alive = alive_](const absl::Status& status) {
+        if (!*alive) return;
+        saving_ = false;
+        file_is_complete_ = status.ok();
+      });
 }
 
 }  // namespace conclave::server

@@ -1,40 +1,104 @@
-// Detects that a member runs on an older copy of its disk, and cuts it off from Raft. The core
-// alone would exit the process without a record (raft/core/lost_entries.h), so the guard sits
-// between the core and the network. On the main event loop.
+// Protects a member from disks that were rolled back to an older copy, which Raft does not expect.
+// It sits between the core and the network (docs/internals/peer-protocol.md, "Rolled-back disks").
+//
+// If the leader reports acknowledged entries that the log lacks, this member's own disk is old. If
+// a peer's commit marks contradict this member's, a majority of the disks was old, and has
+// committed other entries since. Such peers exchange no Raft messages, so the side with the quorum
+// continues undisturbed. A member of the other side stops, and keeps what may be the only copy of
+// its entries. On the main event loop.
 #pragma once
 
+#include <cstddef>
+#include <functional>
+#include <map>
+#include <memory>
+#include <set>
+#include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "base/executor.h"
+#include "base/file_system.h"
 #include "raft/core/core.h"
+#include "raft/replica/commit_marks.h"
+#include "raft/transport/peer_calls.h"
 #include "raft/transport/transport.h"
 
 namespace conclave::server {
 
 class RollbackGuard : public raft::Transport {
  public:
-  // `network` must outlive the guard.
-  explicit RollbackGuard(raft::Transport* network) : network_(network) {}
+  // Nothing is owned, and all must outlive the guard.
+  struct Parts {
+    raft::Transport* network;
+    PeerCalls* peers;
+    Executor* executor;
+    FileSystem* fs;
+    std::string folder;  // for the marks
+  };
+  // After either event, the member is isolated. At most one is reported.
+  struct Events {
+    // Two heartbeats in a row have reported acknowledged entries that the log lacks. If this is
+    // null, the core exits the process (raft/core/lost_entries.h).
+    std::function<void()> rolled_back;
+    // The cluster's leader contradicts entries that this member has committed.
+    std::function<void()> contradicted;
+  };
 
-  // Compares the leader's heartbeats with the log of `core`. Calls `rolled_back` once, when two in
-  // a row report acknowledged entries that the log lacks. Call it before any message arrives.
-  void Watch(const raft::Core* core, Task rolled_back);
-  // Drops all Raft messages from now on, as after a rollback.
+  explicit RollbackGuard(Parts parts) : parts_(std::move(parts)) {}
+  ~RollbackGuard() override;
+  RollbackGuard(const RollbackGuard&) = delete;
+  RollbackGuard& operator=(const RollbackGuard&) = delete;
+
+  // Starts to guard `core`, before any message arrives. Blocks to read the marks.
+  void Watch(const raft::Core* core, Events events);
+  // Drops all Raft messages from now on.
   void Isolate() { isolated_ = true; }
+
+  // Returns the part of a hello to `peer` that Admit needs.
+  std::string ClaimFor(raft::NodeId peer);
+  // Returns why the peer with this claim may not connect, or else an empty string. The claim must
+  // be of the same history. It is empty if the peer runs a release up to e0efcbb0.
+  std::string Admit(raft::NodeId peer, std::string_view claim);
+  // Returns the members whose latest claim contradicted this member's marks.
+  std::set<raft::NodeId> ContradictingMembers() const;
 
   void SetReceiver(Receiver receiver) override;
   void Send(std::vector<raft::Message> messages) override;
-  void Refuse(raft::NodeId peer, std::string_view why) override { network_->Refuse(peer, why); }
+  void Refuse(raft::NodeId peer, std::string_view why) override {
+    parts_.network->Refuse(peer, why);
+  }
 
  private:
-  void Inspect(const raft::Message& message);
+  std::string Claim(raft::NodeId peer, size_t marks_max);
+  // Returns true if the core may receive `message`.
+  bool Inspect(const raft::Message& message);
+  void InspectHeartbeat(raft::Term term, const raft::Heartbeat& heartbeat);
+  bool InspectAppend(const raft::AppendRequest& request);
+  // Returns true if a log with this last entry lacks an entry that a peer has committed.
+  bool LacksPeersCommit(raft::Term last_term, raft::LogIndex last_index) const;
+  void Report(const std::function<void()>& event);
 
-  raft::Transport* const network_;
+  void Observe();
+  void Tick();
+  void Compare(raft::NodeId peer);
+  void Save();
+
+  const Parts parts_;
   const raft::Core* core_ = nullptr;
-  Task rolled_back_;
+  Events events_;
+  CommitMarks marks_;
+  std::map<raft::NodeId, CommitMark> peer_commits_;  // the latest, of the peers that agree
+  std::map<raft::NodeId, CommitMark> witnesses_;     // own marks that the others contradict
+  std::set<raft::NodeId> compared_;                  // since the marks last grew
+  raft::LogIndex saved_index_;
+  bool has_unsaved_marks_ = false;  // apart from the latest
+  bool file_is_complete_ = false;   // this process has written it without an error
+  bool saving_ = false;
   bool suspected_ = false;
   bool isolated_ = false;
+  const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
 
 }  // namespace conclave::server

@@ -33,6 +33,7 @@ enum class PeerMethod : uint8_t {
   kDiskReport = 12,      // peerpb.DiskReport, in both directions
   kHistory = 13,         // nothing, and peerpb.HistoryResponse
   kHealth = 14,          // raft/replica/peer_health.h
+  kCommitMarks = 15,     // raft/replica/rollback_guard.h
 };
 
 struct LinkReport;  // raft/transport/link_monitor.h

@@ -126,9 +126,14 @@ std::optional<Identity> DecodeFields(const Json& json) {
   const std::optional<uint64_t> original =
       json.contains("original_cluster_id") ? IdAt(json, "original_cluster_id") : 0;
   if (!original || (managed != json.end() && *managed != true)) return std::nullopt;
-  return Identity{
+  Identity identity{
       *cluster_id,        raft::NodeId(*member_id), *std::move(name), *std::move(initial),
       *std::move(joined), managed != json.end(),    *original};
+  for (const Json& url : json.value("founding_urls", Json::array())) {
+    if (!url.is_string()) return std::nullopt;
+    identity.founding_urls.push_back(url.get<std::string>());
+  }
+  return identity;
 }
 
 }  // namespace
@@ -192,6 +197,7 @@ std::string EncodeIdentity(const Identity& identity) {
   if (identity.managed) json["managed"] = true;
   if (identity.original_cluster_id != 0)
     json["original_cluster_id"] = HexId(identity.original_cluster_id);
+  if (!identity.founding_urls.empty()) json["founding_urls"] = identity.founding_urls;
   return ToText(json);
 }
 

@@ -39,6 +39,8 @@ struct Identity {
   bool managed = false;
   // The cluster ID in the WAL's headers, if --recover has since given the cluster a new one.
   uint64_t original_cluster_id = 0;
+  // Of the founder of a cluster with --join: the peer URLs of the nodes that it was founded on.
+  std::vector<std::string> founding_urls = {};
 
   bool joined() const { return !members_at_join.empty(); }
 

@@ -1,6 +1,7 @@
 #include "server/bootstrap/kept_copies.h"
 
 #include "base/seeded_bug.h"
+#include "raft/replica/commit_marks_file.h"
 #include "server/bootstrap/history_file.h"
 #include "server/bootstrap/identity.h"
 
@@ -18,6 +19,7 @@ bool HaveSameHistory(FileSystem& fs, const std::string& copy, const std::string&
   const absl::StatusOr<Identity> current = identity_in(member);
   if (!old.ok() || !current.ok()) return false;
   if (old->cluster_id != current->cluster_id) return SEEDED_BUG(kOtherHistoryDeleted);
+  if (MayHaveOtherCommits(fs, copy, member) && !SEEDED_BUG(kContradictedCopyDeleted)) return false;
   const uint64_t old_id = history_in(copy);
   const uint64_t current_id = history_in(member);
   // A cluster ID from --join is random, but etcd's flags give the same one to every history.

@@ -15,8 +15,8 @@ namespace conclave::server {
 inline constexpr const char* kRemovedCopy = "/removed";
 inline constexpr const char* kRemovedWalCopy = "/.removed";
 
-// Deletes the latest copy if it provably has the history of the current member. Returns the disk's
-// error.
+// Deletes the latest copy if it provably has the history of the current member, and no entry that a
+// rolled-back majority has replaced. Returns the disk's error.
 absl::Status DeleteRedundantCopy(FileSystem& fs, const ServerConfig& config);
 
 // Frees the name of the latest copy: deletes it if it is redundant, and otherwise renames it.

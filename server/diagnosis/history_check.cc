@@ -10,13 +10,32 @@
 
 namespace conclave::server::diagnosis {
 
+namespace {
+
+void AddContradiction(Check& check, const ClusterFacts& facts, uint64_t id) {
+  const auto member = std::ranges::find(facts.members, id, &MemberFacts::id);
+  const std::string name = member != facts.members.end() ? member->name : "Member " + HexId(id);
+  AddFinding(
+      check, health::kDanger, name,
+      fmt::format("{} has committed other entries than {}, because the disks of a majority "
+                  "were rolled back. A member that the leader contradicts stops serving, and "
+                  "keeps acknowledged writes that the cluster has lost.",
+                  name, facts.own_name),
+      "To return to those writes, restore the stopped member's data directory with "
+      "--bootstrap-from. To continue without them, move that directory away and restart the "
+      "node (docs/operations/backup.md, \"Rolled-back disks\").");
+}
+
+}  // namespace
+
 Check HistoryCheck(const ClusterFacts& facts) {
   const auto own = std::ranges::find(facts.members, facts.own_id, &MemberFacts::id);
   const uint64_t id = own != facts.members.end() && own->vitals ? own->vitals->history_id() : 0;
   Check check = Passed(
       "history", id != 0 ? fmt::format("The cluster has the history ID {}.", HexId(id))
                          : "The cluster gets a history ID when all members run 0.5.0 or later.");
-  std::set<std::string> successors;
+  std::set<std::string> occupied;
+  std::set<uint64_t> contradicted;
   for (const MemberFacts& member : facts.members) {
     const auto rejects = [&member](const MemberFacts& other) {
       return other.vitals && std::ranges::count(other.vitals->foreign_peers(), member.id) != 0;
@@ -31,23 +50,27 @@ Check HistoryCheck(const ClusterFacts& facts) {
           "with --bootstrap-from (docs/operations/backup.md).");
     }
     if (!member.vitals) continue;
-    successors.insert(member.vitals->successor_urls().begin(),
-                      member.vitals->successor_urls().end());
+    occupied.insert(member.vitals->successor_urls().begin(), member.vitals->successor_urls().end());
+    contradicted.insert(member.vitals->contradicted_members().begin(),
+                        member.vitals->contradicted_members().end());
     if (member.vitals->kept_copies().empty()) continue;
-    AddFinding(check, health::kNotice, member.name,
-               fmt::format("{} keeps the data of an earlier cluster in {}.", member.name,
-                           fmt::join(member.vitals->kept_copies(), ", ")),
-               "It may have writes that this cluster lacks. If you do not need them, delete each "
-               "folder with `rm -r` on that machine. The member needs no restart.");
-  }
-  for (const std::string& url : successors) {
     AddFinding(
-        check, health::kDanger, "",
-        fmt::format("A cluster that was restored from this one runs at {}, so clients of both can "
-                    "hold the same lock.",
-                    url),
-        "If it is a rehearsal, stop it. If it has replaced this cluster, stop these members.");
+        check, health::kNotice, member.name,
+        fmt::format("{} keeps the data of an earlier cluster, or from before a rollback, in {}.",
+                    member.name, fmt::join(member.vitals->kept_copies(), ", ")),
+        "It may have writes that this cluster lacks. If you do not need them, delete each "
+        "folder with `rm -r` on that machine. The member needs no restart.");
   }
+  for (const std::string& url : occupied) {
+    AddFinding(check, health::kDanger, "",
+               fmt::format("Another cluster runs at {}, which is an address of this one. Clients "
+                           "that use that machine get other data, and can hold the same lock.",
+                           url),
+               "If it is a rehearsal, stop it and move its data away. If it has replaced this "
+               "cluster, stop these members. If the machine has another use now, remove it from "
+               "this cluster and from --join.");
+  }
+  for (const uint64_t member : contradicted) AddContradiction(check, facts, member);
   return NotCheckedOn(check, MembersWithoutVitals(facts));
 }
 

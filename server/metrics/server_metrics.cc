@@ -140,6 +140,12 @@ void ServerMetrics::AddClusterSeries() {
   AddGaugeOf("conclave_cluster_blocked_nodes",
              "Nodes that cannot join until an operator acts. Use the leader's value.",
              &R::blocked_nodes);
+  AddGaugeOf("conclave_cluster_occupied_addresses",
+             "Addresses of members or of --join at which another cluster runs. Use the maximum.",
+             &R::occupied_addresses);
+  AddGaugeOf("conclave_cluster_contradicted_members",
+             "Members with committed entries that a rolled-back majority lacks. Use the maximum.",
+             &R::contradicted_members);
 }
 
 void ServerMetrics::AddWriteFailureSeries() {

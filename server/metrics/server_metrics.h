@@ -45,6 +45,8 @@ struct ServerReading {
   uint64_t voters_connected = 0;
   uint64_t spares = 0;
   uint64_t blocked_nodes = 0;
+  uint64_t occupied_addresses = 0;
+  uint64_t contradicted_members = 0;
   // States in which writes fail, now or soon.
   bool forming = false;
   bool nospace_alarm = false;

@@ -5,6 +5,7 @@ conclave_library(conclave_sim_forming SIMULATION
 
 conclave_test(sim_forming_test
   SOURCES check_test.cc every_step_test.cc forming_test.cc identity_test.cc recovery_test.cc
+  APART leftovers_test.cc
   DEPS conclave_sim_forming_sim
   LABELS sim
   FULL_SHARDS 4)

@@ -155,6 +155,43 @@ std::string FindErasedHistory(const History& history) {
   return "";
 }
 
+bool HasWriteSince(const History& history, uint64_t cluster, Instant since) {
+  return std::ranges::any_of(history.writes, [&](const History::Write& write) {
+    return write.cluster == cluster && write.acknowledged >= since;
+  });
+}
+
+std::string FindHarmfulRehearsal(const History& history) {
+  for (const History::Rehearsal& rehearsal : history.rehearsals) {
+    if (!HasWriteSince(history, rehearsal.source, history.faults_ended)) {
+      return fmt::format("stopped source: cluster {:x} acknowledges no write", rehearsal.source);
+    }
+    for (const History::Write& write : history.writes) {
+      if (rehearsal.is_hidden || write.acknowledged < rehearsal.placed) continue;
+      if (write.cluster == rehearsal.source) continue;
+      return fmt::format("stray write: the rehearsal acknowledged key {}", write.key);
+    }
+  }
+  return "";
+}
+
+// Once the rolled-back majority has served, it must continue, and keep its own writes.
+std::string FindHarmfulRollback(const History& history) {
+  for (const History::Rollback& rollback : history.rollbacks) {
+    if (!rollback.is_kept) return fmt::format("erased write: no disk has key {}", rollback.key);
+    History since{.writes = history.writes, .reads = history.reads};
+    // Responses that were on their way are not the majority's.
+    std::erase_if(since.writes, [&](const History::Write& write) {
+      return write.acknowledged < rollback.at + Milliseconds(100);
+    });
+    if (std::string lost = FindLostWrite(since); !lost.empty()) return lost;
+    if (!since.writes.empty() && since.writes.back().acknowledged < history.faults_ended) {
+      return "stopped majority: it acknowledges no more writes";
+    }
+  }
+  return "";
+}
+
 bool QuorumSurvives(const History& history, const std::set<uint64_t>& voters) {
   const auto survives = [&](uint64_t member) {
     const auto start = std::ranges::find(history.starts, member, &History::Start::member);
@@ -230,6 +267,13 @@ bool IsHealed(const History& history) {
 
 std::vector<std::string> CheckRecoveries(const History& history) {
   std::vector anomalies = {FindSupersededWrite(history), FindErasedHistory(history)};
+  std::erase(anomalies, "");
+  for (const std::string& failure : history.failures) anomalies.push_back("failure: " + failure);
+  return anomalies;
+}
+
+std::vector<std::string> CheckLeftovers(const History& history) {
+  std::vector anomalies = {FindHarmfulRehearsal(history), FindHarmfulRollback(history)};
   std::erase(anomalies, "");
   for (const std::string& failure : history.failures) anomalies.push_back("failure: " + failure);
   return anomalies;

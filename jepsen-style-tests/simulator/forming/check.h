@@ -32,6 +32,15 @@ std::vector<std::string> Check(const History& history);
 //   erased history      a disk lost the data of a history, although it was not wiped
 std::vector<std::string> CheckRecoveries(const History& history);
 
+// Like Check, for a run with rehearsals or a rolled-back majority. Besides `failure` and `lost
+// write`, the anomalies are:
+//
+//   stopped source      the cluster that a rehearsal came from no longer serves
+//   stray write         a rehearsal acknowledged a write at an address of its running source
+//   erased write        the intact member no longer has a write that the majority has lost
+//   stopped majority    the rolled-back majority has served, and no longer does
+std::vector<std::string> CheckLeftovers(const History& history);
+
 // Returns true if no node has data, or if a quorum of the only cluster still has its disks. Only a
 // wipe loses a disk, so a node that discards its own data does not excuse the cluster.
 bool MustHeal(const History& history);

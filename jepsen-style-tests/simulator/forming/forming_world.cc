@@ -21,7 +21,7 @@ constexpr Duration kHealWithin = Seconds(120);
 // How long a cluster that need not heal is watched. It covers every timeout of the autopilot.
 constexpr Duration kWatchFor = kReplaceAfter + Seconds(4);
 
-server::ServerConfig ConfigOf(const FormingOptions& options, size_t machine) {
+server::ServerConfig FirstConfig(const FormingOptions& options, size_t machine) {
   std::vector<std::string> join;
   for (size_t i = 0; i < options.size + options.spares; ++i) join.push_back(PeerUrlOf(i));
   std::vector<std::string> flags = {
@@ -79,7 +79,7 @@ FormingWorld::FormingWorld(FormingOptions options)
       history_{.size_min = options_.size, .replace_after = kReplaceAfter, .auth = options_.auth} {
   const size_t used = options_.size + options_.spares + options_.replicas;
   for (size_t i = 0; i < used + options_.unused; ++i) {
-    machines_.push_back(std::make_unique<Machine>(this, i, ConfigOf(options_, i),
+    machines_.push_back(std::make_unique<Machine>(this, i, ConfigOf(i),
                                                   Random(options_.seed).Stream(PeerUrlOf(i))));
     if (i >= used) machines_.back()->Retire();
   }
@@ -143,6 +143,10 @@ bool FormingWorld::IsComplete(size_t size) const {
     return node.voters == voters && (node.replica || voters.contains(node.member));
   };
   return static_cast<size_t>(std::ranges::count_if(machines_, serves)) == size + options_.replicas;
+}
+
+server::ServerConfig FormingWorld::ConfigOf(size_t machine) const {
+  return FirstConfig(options_, machine);
 }
 
 std::string FormingWorld::LastLines() const {

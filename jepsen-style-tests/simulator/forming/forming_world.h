@@ -76,6 +76,8 @@ class FormingWorld {
   std::set<uint64_t> Voters() const;
   // Returns true if there are `size` voters, and all of them and all replicas serve.
   bool IsComplete(size_t size) const;
+  // Returns the settings that a machine has at first.
+  server::ServerConfig ConfigOf(size_t machine) const;
   // Returns the end of the trace.
   std::string LastLines() const;
 

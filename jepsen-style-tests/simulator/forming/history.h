@@ -41,6 +41,18 @@ struct History {
     std::set<uint64_t> replaced;  // the voters that were left behind
     Instant visible;              // since when they can reach the new cluster
   };
+  // A copy of the cluster `source` that was not founded as its successor, at one of its addresses.
+  struct Rehearsal {
+    uint64_t source = 0;
+    Instant placed;
+    bool is_hidden = false;  // the source was down when it started there
+  };
+  // The disks of a majority went back to before the write of `key`.
+  struct Rollback {
+    Instant at;
+    uint64_t key = 0;
+    bool is_kept = false;  // the member that was not rolled back still has that write at the end
+  };
   // A successful linearizable read of all keys.
   struct Read {
     Instant invoked;
@@ -83,6 +95,8 @@ struct History {
   std::vector<Read> reads = {};
   std::vector<Voters> voters = {};
   std::vector<Recovery> recoveries = {};
+  std::vector<Rehearsal> rehearsals = {};
+  std::vector<Rollback> rollbacks = {};
   std::set<uint64_t> removals_requested = {};  // by the operator
   std::set<size_t> foreign_machines = {};      // whose settings describe another cluster
   std::vector<Period> outages = {};            // down, paused, or with a cut link

@@ -1,5 +1,6 @@
 #include "jepsen-style-tests/simulator/forming/machine.h"
 
+#include <algorithm>
 #include <array>
 #include <utility>
 #include <vector>
@@ -9,6 +10,7 @@
 #include "jepsen-style-tests/simulator/forming/forming_world.h"
 #include "jepsen-style-tests/simulator/world/process_parts.h"
 #include "kvstore/cluster_history.h"
+#include "raft/replica/rollback_guard.h"
 #include "server/api/member.h"
 #include "server/bootstrap/history_file.h"
 #include "server/bootstrap/kept_copies.h"
@@ -17,7 +19,6 @@
 #include "server/membership/startup/joiner.h"
 #include "server/membership/startup/member_locator.h"
 #include "server/membership/startup/new_cluster.h"
-#include "server/membership/startup/rollback_guard.h"
 #include "server/storage.h"
 
 namespace conclave::sim::forming {
@@ -337,9 +338,11 @@ void Machine::LeaveCluster() {
     server::DataDir& data_dir = *process_->data_dir;
     const auto old = server::LoadHistory(data_dir, process_->storage).history();
     const uint64_t cluster = config_.join.empty() ? old.cluster_id() : random_.Next();
+    server::PeerUrls urls = server::ToStrings(server::JoinUrlsOf(config_).value());
+    urls.push_back(PeerUrlOf(index_));
     FailUnlessOk(server::BeginHistory(
         *disk_, data_dir,
-        server::NewHistory(old, cluster, random_.Next(), process_->lane.WallMilliseconds())));
+        server::NewHistory(old, cluster, random_.Next(), process_->lane.WallMilliseconds(), urls)));
     FailUnlessOk(data_dir.ChangeClusterId(cluster));
     world_->history().disks[disk_number_].histories.erase(old.id());
     process_->restarts = true;
@@ -368,7 +371,9 @@ void Machine::StartMember() {
   process.links = std::make_unique<Links>(world_, index_, &process.lane,
                                           LinksOptions{identity.cluster_id, identity.member_id,
                                                        is_removed, removed, process.locator.get()});
-  process.guard = std::make_unique<server::RollbackGuard>(process.links.get());
+  process.guard = std::make_unique<server::RollbackGuard>(
+      server::RollbackGuard::Parts{process.links.get(), process.links.get(), &process.lane,
+                                   disk_.get(), process.data_dir->member()});
   server::MemberOptions options;
   options.node.cluster_id = identity.cluster_id;
   options.node.managed = identity.managed;
@@ -418,8 +423,7 @@ void Machine::GuardMember() {
     FailUnlessOk(server::SetDataMark(*disk_, config_, cluster, server::DataMark::kRolledBack));
     disqualify();
   };
-  process_->guard->Watch(&node.core(), rolled_back);
-  process_->locator->Attach(&node, process_->links.get(),
+  process_->locator->Attach(&node, process_->links.get(), process_->guard.get(),
                             {.urls_changed = [this] { SetPeers(); },
                              .disqualified = disqualify,
                              .rolled_back = rolled_back,
@@ -501,6 +505,19 @@ std::set<uint64_t> Machine::Histories() const {
     if (const auto file = server::ReadHistoryFile(*disk_, folder)) ids.insert(file->history().id());
   }
   return ids;
+}
+
+bool Machine::Keeps(uint64_t key) const {
+  if (!server::ListKeptCopies(*disk_, config_).empty()) return true;
+  if (!running() || process_->storage.store == nullptr) return false;
+  etcdserverpb::RangeRequest range;
+  range.set_key(std::to_string(key));
+  const auto is_put = [bytes = range.SerializeAsString()](const raft::Entry& entry) {
+    return entry.payload.view().ends_with(bytes);  // a put has its key in the same field
+  };
+  etcdserverpb::RangeResponse found;
+  return (process_->storage.store->Range(range, &found).ok() && found.count() != 0) ||
+         std::ranges::any_of(process_->storage.recovered.core.entries, is_put);
 }
 
 History::Node Machine::Describe() const {

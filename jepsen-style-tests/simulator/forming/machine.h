@@ -82,6 +82,8 @@ class Machine {
   History::Node Describe() const;
   // Returns the IDs of the histories whose data is on its disk.
   std::set<uint64_t> Histories() const;
+  // Returns true if its store or its log has the put of `key`, or it keeps a former member's data.
+  bool Keeps(uint64_t key) const;
 
   // Runs `task` in the process with the number `run`, unless that has exited.
   void Deliver(uint64_t run, Task task);

@@ -28,19 +28,6 @@ std::vector<std::string> AnomaliesOf(FormingWorld& world) {
   return CheckRecoveries(world.history());
 }
 
-void AwaitServing(FormingWorld& world, size_t index) {
-  ASSERT_TRUE(world.RunUntil([&] { return world.machine(index).serving(); })) << world.LastLines();
-  world.RunFor(Seconds(2));
-}
-
-void RestoreAlone(FormingWorld& world, size_t index, const conclavepb::ClusterHistory& backup) {
-  server::ServerConfig& config = world.machine(index).Configure();
-  config.join = {PeerUrlOf(index)};
-  config.cluster_size = 1;
-  world.machine(index).Restore(backup);
-  AwaitServing(world, index);
-}
-
 enum class Way : uint8_t { kRecover, kForceNewCluster, kRestore, kRestoreTwice };
 constexpr Way kWays[] = {Way::kRecover, Way::kForceNewCluster, Way::kRestore, Way::kRestoreTwice};
 
@@ -168,7 +155,9 @@ TEST(RecoveryTest, ARehearsalOnASpareDoesNotStopProduction) {
   FormingWorld world({.spares = 1});
   Form(world);
   ASSERT_TRUE(world.machine(3).waiting());
+  world.Partition({3});
   RestoreAlone(world, 3, world.machine(0).Backup());
+  world.HealLinks();
   for (const size_t index : {0, 1, 2}) world.machine(index).Crash();
   world.StartAll();
   world.RunFor(Seconds(20));

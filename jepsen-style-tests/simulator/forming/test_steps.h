@@ -21,6 +21,27 @@ inline void Form(FormingWorld& world) {
   world.RunFor(Seconds(6));
 }
 
+inline void AwaitServing(FormingWorld& world, size_t index) {
+  ASSERT_TRUE(world.RunUntil([&] { return world.machine(index).serving(); })) << world.LastLines();
+  world.RunFor(Seconds(2));
+}
+
+// Starts a machine with --bootstrap-from, and with a --join that lists only itself.
+inline void StartRestoreAlone(FormingWorld& world, size_t index,
+                              const conclavepb::ClusterHistory& backup) {
+  server::ServerConfig& config = world.machine(index).Configure();
+  config.join = {PeerUrlOf(index)};
+  config.bootstrap_member.clear();
+  config.cluster_size = 1;
+  world.machine(index).Restore(backup);
+}
+
+inline void RestoreAlone(FormingWorld& world, size_t index,
+                         const conclavepb::ClusterHistory& backup) {
+  StartRestoreAlone(world, index, backup);
+  AwaitServing(world, index);
+}
+
 // Runs `faults` without the mutant and with it.
 inline void ExpectMutantFound(SeededBug bug, const FormingOptions& options,
                               void (*faults)(FormingWorld& world), const std::string& anomaly) {

@@ -68,6 +68,24 @@ groups:
           summary: "A node cannot join {{ or $labels.cluster $labels.job }} without an operator"
           description: "conclavectl doctor names the node and the remedy."
 
+      - alert: ConclaveOtherCluster
+        expr: >-
+          max by (job, namespace, cluster) (conclave_cluster_occupied_addresses) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Another cluster runs at an address of {{ or $labels.cluster $labels.job }}"
+          description: "Clients that use that machine read and write other data. conclavectl doctor names the address."
+
+      - alert: ConclaveRolledBack
+        expr: >-
+          max by (job, namespace, cluster) (conclave_cluster_contradicted_members) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ or $labels.cluster $labels.job }} has lost acknowledged writes, which a stopped member still has"
+          description: "The disks of a majority were rolled back. conclavectl doctor names the member and the way to restore from it."
+
       - alert: ConclaveNodeWaiting
         expr: conclave_waiting_as_spare == 0
         for: 10m

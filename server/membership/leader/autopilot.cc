@@ -293,7 +293,7 @@ void Autopilot::Tick() {
     const peerpb::JoinRequest& request = entry.second.request;
     if (now - entry.second.heard > WaitOf(*node_, kCandidateListedFor)) return true;
     const peerpb::MemberProcess& process = request.process();
-    if (process.superseded() || process.stranded()) {
+    if (process.superseded() || process.stranded() || process.contradicted()) {
       const auto* const rejoined = OtherMemberAt(members, {entry.first}, request.id());
       return rejoined != nullptr && IsUp(raft::NodeId(rejoined->id()));
     }

@@ -10,7 +10,7 @@ conclave_test(conclave_join_test SOURCES join_test.cc DEPS conclave_join SLOW_UN
 
 conclave_library(conclave_joiner
   SOURCES caller_check.cc copy_cleaner.cc data_marks.cc history_guard.cc history_rules.cc joiner.cc member_locator.cc
-    rollback_guard.cc start_check.cc stored_membership.cc
+    start_check.cc stored_membership.cc
   DEPS conclave_base conclave_bootstrap conclave_joining conclave_peer_protos conclave_stages fmt::fmt)
 conclave_test(history_rules_test SOURCES history_rules_test.cc DEPS conclave_joiner ONE_THREAD)
 

@@ -1,5 +1,6 @@
 #include "server/membership/startup/data_marks.h"
 
+#include <array>
 #include <string>
 
 #include "base/seeded_bug.h"
@@ -8,9 +9,11 @@
 namespace conclave::server {
 namespace {
 
+// By DataMark.
+constexpr std::array kMarkNames = {"rolled_back", "copy", "superseded", "contradicted"};
+
 std::string MarkPath(const ServerConfig& config, DataMark mark) {
-  if (mark == DataMark::kSuperseded) return config.data_dir + "/member/superseded";
-  return config.data_dir + (mark == DataMark::kCopy ? "/member/copy" : "/member/rolled_back");
+  return config.data_dir + "/member/" + kMarkNames[static_cast<size_t>(mark)];
 }
 
 }  // namespace
@@ -27,8 +30,8 @@ bool HasDataMark(FileSystem& fs, const ServerConfig& config, uint64_t cluster_id
 }
 
 absl::Status ClearDataMarks(FileSystem& fs, const ServerConfig& config) {
-  for (const DataMark mark : {DataMark::kRolledBack, DataMark::kCopy, DataMark::kSuperseded}) {
-    const std::string path = MarkPath(config, mark);
+  for (const char* const name : kMarkNames) {
+    const std::string path = config.data_dir + "/member/" + name;
     if (!fs.Exists(path)) continue;
     absl::Status status = fs.Remove(path);
     if (status.ok()) status = fs.SyncDirectory(DirectoryOf(path));

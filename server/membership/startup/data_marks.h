@@ -11,9 +11,10 @@
 namespace conclave::server {
 
 enum class DataMark : uint8_t {
-  kRolledBack,  // the log lacks entries that the member has acknowledged
-  kCopy,        // another process has run as the same member
-  kSuperseded,  // a restored or recovered cluster has replaced its own
+  kRolledBack,    // the log lacks entries that the member has acknowledged
+  kCopy,          // another process has run as the same member
+  kSuperseded,    // a restored or recovered cluster has replaced its own
+  kContradicted,  // a rolled-back majority has replaced entries that it has committed
 };
 
 // Sets the mark durably. Returns the disk's error.

@@ -9,6 +9,7 @@
 #include "fmt/format.h"
 #include "kvstore/cluster_history.h"
 #include "kvstore/errors.h"
+#include "raft/replica/commit_marks_file.h"
 #include "server/bootstrap/history_file.h"
 
 namespace conclave::server {
@@ -45,7 +46,8 @@ peerpb::HistoryFile LoadHistory(const DataDir& data_dir, const MemberStorage& st
 absl::Status BeginHistory(FileSystem& fs, const DataDir& data_dir, const ClusterHistory& history) {
   peerpb::HistoryFile file;
   *file.mutable_history() = history;
-  return WriteHistoryFile(fs, data_dir.member(), file);
+  const absl::Status status = RemoveCommitMarks(fs, data_dir.member());
+  return status.ok() ? WriteHistoryFile(fs, data_dir.member(), file) : status;
 }
 
 HistoryGuard::HistoryGuard(const DataDir& data_dir, const MemberStorage& storage, uint64_t seed)
@@ -54,6 +56,7 @@ HistoryGuard::HistoryGuard(const DataDir& data_dir, const MemberStorage& storage
   history_ = file.history();
   has_data_ = file.has_data();
   for (const auto& peer : file.peers()) indexes_[peer.id()] = peer.index();
+  for (const auto& one : file.addresses()) since_ms_[{one.member(), one.hash()}] = one.since_ms();
   // The file must precede the first entries, or they would count as data of an unknown history.
   // After an error, such as a full disk, Save retries.
   if (WriteHistoryFile(*storage.file_system, data_dir.member(), file).ok()) {
@@ -61,9 +64,11 @@ HistoryGuard::HistoryGuard(const DataDir& data_dir, const MemberStorage& storage
   }
 }
 
-void HistoryGuard::Attach(Node* node, PeerCalls* peers, std::function<void()> rolled_back) {
+void HistoryGuard::Attach(Node* node, PeerCalls* peers, RollbackGuard* commits,
+                          std::function<void()> rolled_back) {
   node_ = node;
   peers_ = peers;
+  commits_ = commits;
   rolled_back_ = std::move(rolled_back);
   node_->AddObserver(this);
   peers_->SetHandler(PeerMethod::kHistory, [this](std::string_view, PeerCalls::Answer answer) {
@@ -76,10 +81,29 @@ void HistoryGuard::Attach(Node* node, PeerCalls* peers, std::function<void()> ro
   Tick();
 }
 
+void HistoryGuard::NoteAddresses(const UrlsByMember& members, int64_t since_ms) {
+  for (const auto& [id, urls] : members) {
+    for (const auto& url : urls) since_ms_.try_emplace({id.value(), AddressHash(url)}, since_ms);
+  }
+}
+
+bool HistoryGuard::IsReplacedBy(const peerpb::JoinResponse& response,
+                                const UrlsByMember& members) const {
+  MemberAddresses addresses;
+  for (const auto& [id, urls] : members) {
+    for (const std::string& url : urls) {
+      const auto since = since_ms_.find({id.value(), AddressHash(url)});
+      if (since != since_ms_.end()) addresses.emplace(since->first.second, since->second);
+    }
+  }
+  return IsSuccessor(response, history_, addresses);
+}
+
 peerpb::HistoryClaim HistoryGuard::ClaimFor(raft::NodeId peer) const {
   peerpb::HistoryClaim claim;
   *claim.mutable_history() = history_;
   claim.set_has_data(has_data_);
+  claim.set_commits(commits_->ClaimFor(peer));
   if (const auto known = indexes_.find(peer.value()); known != indexes_.end()) {
     claim.set_knows_peer(true);
     claim.set_peer_index(known->second);
@@ -100,6 +124,8 @@ std::string HistoryGuard::Admit(raft::NodeId peer, const std::string& bytes) {
         DescribeHistory(claim.history()), DescribeHistory(history_));
   }
   foreign_.erase(peer.value());
+  // A rolled-back majority that has served since must not stop for its short log.
+  if (std::string reason = commits_->Admit(peer, claim.commits()); !reason.empty()) return reason;
   // An incomplete log is known to be damaged, and the leader repairs it.
   const raft::CoreStatus raft = node_->core().Status();
   if (claim.peer_index() > raft.last_index.value() && !raft.incomplete &&
@@ -166,6 +192,8 @@ void HistoryGuard::ReadMembers() {
   }
   std::erase_if(indexes_,
                 [this](const auto& peer) { return node_->store().IsRemoved(peer.first); });
+  std::erase_if(since_ms_,
+                [this](const auto& entry) { return node_->store().IsRemoved(entry.first.first); });
   std::erase_if(foreign_, [this](uint64_t peer) {
     return !node_->core().configuration().Contains(raft::NodeId(peer));
   });
@@ -198,15 +226,15 @@ bool HistoryGuard::AllAwaitHistory() const {
   });
 }
 
-// A single member from `snapshot restore` is usually a rehearsal, and nothing has checked that its
-// predecessor is gone.
+// A single member from `snapshot restore` has a default address, which shows no intent.
 void HistoryGuard::ProposeNew() {
   const Identity& identity = data_dir_.identity();
-  const ClusterHistory stored = kv::ReadClusterHistory(*storage_.engine);
+  ClusterHistory stored = kv::ReadClusterHistory(*storage_.engine);
   if (stored.cluster_id() == identity.cluster_id) return;
-  const bool replaces = identity.managed || identity.members.size() > 1;
-  Propose(NewHistory(replaces ? stored : ClusterHistory(), identity.cluster_id, new_id_,
-                     node_->clock().WallMilliseconds()));
+  if (!identity.managed && identity.members.size() == 1) stored.Clear();
+  // Without founding URLs, the first members count (IsSuccessor).
+  Propose(NewHistory(stored, identity.cluster_id, new_id_, node_->clock().WallMilliseconds(),
+                     identity.founding_urls));
 }
 
 void HistoryGuard::Propose(const ClusterHistory& history) {
@@ -230,6 +258,12 @@ peerpb::HistoryFile HistoryGuard::ToFile() const {
     peerpb::HistoryFile::Peer& peer = *file.add_peers();
     peer.set_id(id);
     peer.set_index(std::min(index, kUnusedLogEnd + 1));
+  }
+  for (const auto& [key, since_ms] : since_ms_) {
+    peerpb::HistoryFile::Address& address = *file.add_addresses();
+    address.set_member(key.first);
+    address.set_hash(key.second);
+    address.set_since_ms(since_ms);
   }
   return file;
 }

@@ -1,6 +1,6 @@
 // Keeps a member within its history. The guard commits the history's ID, remembers how far the log
-// of each voter has reached, and checks both when a peer connects. The simulator runs it unchanged.
-// On the main event loop.
+// of each voter has reached, and checks both when a peer connects. It also remembers since when
+// each member has had its address. The simulator runs it unchanged. On the main event loop.
 #pragma once
 
 #include <cstdint>
@@ -10,9 +10,11 @@
 #include <set>
 #include <string>
 
+#include "raft/replica/rollback_guard.h"
 #include "raft/transport/peer_calls.h"
 #include "server/bootstrap/data_dir.h"
 #include "server/membership/startup/history_rules.h"
+#include "server/membership/startup/stored_membership.h"
 #include "server/stages/node.h"
 
 namespace conclave::server {
@@ -35,11 +37,16 @@ class HistoryGuard : private NodeObserver {
 
   // Continues for the running member, as MemberLocator::Attach does. Calls `rolled_back` once, if a
   // peer has seen this member with entries that it no longer has.
-  void Attach(Node* node, PeerCalls* peers, std::function<void()> rolled_back);
+  void Attach(Node* node, PeerCalls* peers, RollbackGuard* commits,
+              std::function<void()> rolled_back);
 
   const ClusterHistory& history() const { return history_; }
   // Returns the listed members whose latest hello showed another history.
   const std::set<uint64_t>& foreign_peers() const { return foreign_; }
+  // Records that the members have had these addresses since `since_ms`, unless it knows better.
+  void NoteAddresses(const UrlsByMember& members, int64_t since_ms);
+  // Returns true if the responder has replaced the cluster of `members` (IsSuccessor).
+  bool IsReplacedBy(const peerpb::JoinResponse& response, const UrlsByMember& members) const;
   // Returns the claim for a hello to `peer`.
   peerpb::HistoryClaim ClaimFor(raft::NodeId peer) const;
   // Returns why the peer with this encoded claim may not connect, or else an empty string. Adopts
@@ -67,11 +74,13 @@ class HistoryGuard : private NodeObserver {
   std::map<uint64_t, uint64_t> indexes_;  // of the peers that have run; 0 if it is unknown
   std::set<uint64_t> awaiting_;           // the peers that support histories, and have none
   std::set<uint64_t> foreign_;
+  std::map<std::pair<uint64_t, uint64_t>, int64_t> since_ms_;  // by member and AddressHash
   std::string saved_;
   bool committed_ = false;  // the store has `history_`
   bool proposed_ = false;   // and the proposal has not failed
   Node* node_ = nullptr;
   PeerCalls* peers_ = nullptr;
+  RollbackGuard* commits_ = nullptr;
   std::function<void()> rolled_back_;
   const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };

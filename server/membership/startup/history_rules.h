@@ -3,6 +3,10 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
+#include <string>
+#include <string_view>
+#include <vector>
 
 #include "kvstore/proto/history.pb.h"
 #include "server/proto/peer.pb.h"
@@ -11,13 +15,24 @@ namespace conclave::server {
 
 using conclavepb::ClusterHistory;
 
-// Returns a history that replaces `predecessor`, which may be empty.
+// Since when a cluster has had a member at an address, in Unix milliseconds, by AddressHash.
+using MemberAddresses = std::map<uint64_t, int64_t>;
+
+// Returns a hash of the host and port of a peer URL.
+uint64_t AddressHash(std::string_view url);
+
+// Returns a history that continues the data of `predecessor`, which may be empty, on `urls`.
 ClusterHistory NewHistory(const ClusterHistory& predecessor, uint64_t cluster_id, uint64_t random,
-                          int64_t now_ms);
+                          int64_t now_ms, const std::vector<std::string>& urls);
 
 // Returns true if `other` was restored or recovered from `own`, or later than `own` from a common
-// predecessor.
-bool Supersedes(const ClusterHistory& other, const ClusterHistory& own);
+// predecessor. It may be a rehearsal.
+bool IsLaterCopy(const ClusterHistory& other, const ClusterHistory& own);
+
+// Returns true if the responder's history is a later copy that was founded on an address at which
+// `own` had a member at that time. Where the responder runs now is irrelevant.
+bool IsSuccessor(const peerpb::JoinResponse& response, const ClusterHistory& own,
+                 const MemberAddresses& members);
 
 // Returns true if the responder has the cluster ID of `own`, and no other history ID.
 bool IsOfHistory(const peerpb::JoinResponse& response, const ClusterHistory& own);

@@ -5,7 +5,10 @@
 namespace conclave::server {
 namespace {
 
-ClusterHistory Founded() { return NewHistory({}, /*cluster_id=*/100, /*random=*/1, /*now_ms=*/50); }
+ClusterHistory Restored(const ClusterHistory& source, uint64_t cluster, uint64_t id, int64_t ms) {
+  return NewHistory(source, cluster, id, ms, {});
+}
+ClusterHistory Founded() { return Restored({}, /*cluster=*/100, /*id=*/1, /*ms=*/50); }
 
 peerpb::HistoryClaim Claim(uint64_t id, bool has_data, bool knows_peer) {
   peerpb::HistoryClaim claim;
@@ -16,36 +19,53 @@ peerpb::HistoryClaim Claim(uint64_t id, bool has_data, bool knows_peer) {
 }
 
 TEST(HistoryRulesTest, ASuccessorSupersedesItsPredecessorsWhateverTheClocksSay) {
-  const ClusterHistory second = NewHistory(Founded(), 200, 2, 40);
-  const ClusterHistory third = NewHistory(second, 300, 3, 30);
+  const ClusterHistory second = Restored(Founded(), 200, 2, 40);
+  const ClusterHistory third = Restored(second, 300, 3, 30);
   for (const ClusterHistory& earlier : {Founded(), second}) {
-    EXPECT_TRUE(Supersedes(third, earlier));
-    EXPECT_FALSE(Supersedes(earlier, third));
+    EXPECT_TRUE(IsLaterCopy(third, earlier));
+    EXPECT_FALSE(IsLaterCopy(earlier, third));
   }
-  EXPECT_FALSE(Supersedes(third, third));
+  EXPECT_FALSE(IsLaterCopy(third, third));
 }
 
 TEST(HistoryRulesTest, TheLaterRestoreOfOneBackupSupersedesTheEarlier) {
-  const ClusterHistory earlier = NewHistory(Founded(), 200, 2, 60);
-  const ClusterHistory later = NewHistory(Founded(), 300, 3, 70);
-  EXPECT_TRUE(Supersedes(later, earlier));
-  EXPECT_FALSE(Supersedes(earlier, later));
+  const ClusterHistory earlier = Restored(Founded(), 200, 2, 60);
+  const ClusterHistory later = Restored(Founded(), 300, 3, 70);
+  EXPECT_TRUE(IsLaterCopy(later, earlier));
+  EXPECT_FALSE(IsLaterCopy(earlier, later));
 }
 
 TEST(HistoryRulesTest, AnUnrelatedClusterSupersedesNothing) {
-  const ClusterHistory other = NewHistory({}, 200, 2, 60);
-  EXPECT_FALSE(Supersedes(other, Founded()));
-  EXPECT_FALSE(Supersedes(NewHistory(other, 300, 3, 70), Founded()));
+  const ClusterHistory other = Restored({}, 200, 2, 60);
+  EXPECT_FALSE(IsLaterCopy(other, Founded()));
+  EXPECT_FALSE(IsLaterCopy(Restored(other, 300, 3, 70), Founded()));
 }
 
 TEST(HistoryRulesTest, TheClusterIdStandsForAHistoryWithoutAnIdUnlessItWasKept) {
   ClusterHistory unnamed;
   unnamed.set_cluster_id(100);
-  EXPECT_TRUE(Supersedes(NewHistory(unnamed, 200, 2, 60), Founded()));
-  EXPECT_TRUE(Supersedes(NewHistory(Founded(), 200, 2, 60), unnamed));
-  const ClusterHistory forced = NewHistory(Founded(), 100, 2, 60);
-  EXPECT_TRUE(Supersedes(forced, Founded()));
-  EXPECT_FALSE(Supersedes(forced, unnamed)) << "a new member of the forced cluster";
+  EXPECT_TRUE(IsLaterCopy(Restored(unnamed, 200, 2, 60), Founded()));
+  EXPECT_TRUE(IsLaterCopy(Restored(Founded(), 200, 2, 60), unnamed));
+  const ClusterHistory forced = Restored(Founded(), 100, 2, 60);
+  EXPECT_TRUE(IsLaterCopy(forced, Founded()));
+  EXPECT_FALSE(IsLaterCopy(forced, unnamed)) << "a new member of the forced cluster";
+}
+
+TEST(HistoryRulesTest, OnlyACopyThatWasFoundedAtAMembersAddressIsASuccessor) {
+  const MemberAddresses members = {{AddressHash("https://a:1"), 0},
+                                   {AddressHash("https://b:1"), 70}};
+  const auto succeeds = [&](const std::vector<std::string>& founded_at, const char* first_member) {
+    peerpb::JoinResponse response;
+    *response.mutable_history() = NewHistory(Founded(), 200, 2, 60, founded_at);
+    response.mutable_cluster()->add_initial_members()->add_peerurls(first_member);
+    return IsSuccessor(response, Founded(), members);
+  };
+  EXPECT_TRUE(succeeds({"http://c:1", "http://a:1"}, "http://c:1"));
+  EXPECT_FALSE(succeeds({"http://c:1"}, "http://a:1")) << "a clone has its source's first members";
+  EXPECT_FALSE(succeeds({"http://b:1"}, "http://b:1")) << "the member came there later";
+  // Release e0efcbb0 records no addresses.
+  EXPECT_TRUE(succeeds({}, "http://a:1"));
+  EXPECT_FALSE(succeeds({}, "http://c:1"));
 }
 
 TEST(HistoryRulesTest, DataWithoutAnIdJoinsOnlyAHistoryInWhichItHasRun) {

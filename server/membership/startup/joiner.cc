@@ -77,15 +77,20 @@ Joiner::~Joiner() {
 
 void Joiner::DrawId() { id_ = std::max<uint64_t>(random_.Next(), 1); }
 
-absl::StatusOr<std::string> Joiner::Answer(std::string_view request) const {
+absl::StatusOr<std::string> Joiner::Answer(std::string_view request) {
   peerpb::JoinRequest other;
   if (!other.ParseFromString(std::string(request))) {
     return absl::InvalidArgumentError("malformed join request");
+  }
+  if (other.claims_address()) {
+    listed_elsewhere_ = true;
+    OnDialled({other.peer_urls().begin(), other.peer_urls().end()});
   }
   if (other.token() != options_.token) {
     return absl::InvalidArgumentError("it has another --initial-cluster-token");
   }
   peerpb::JoinResponse response;
+  response.mutable_peer_urls()->Add(options_.peer_urls.begin(), options_.peer_urls.end());
   peerpb::EmptyNode& node = *response.mutable_empty();
   node.set_id(id_);
   node.set_name(options_.name);
@@ -273,15 +278,17 @@ std::string Joiner::ReasonOfCluster() const {
   if (!is_own(message) && options_.has_backup) {
     return fmt::format(
         "--bootstrap-from: the member at {} of cluster {} still runs; to replace that cluster, "
-        "stop its members and restart the waiting nodes; to rehearse, use addresses that it does "
-        "not list",
+        "stop its members and restart the waiting nodes; to rehearse, use addresses that are "
+        "neither its members' nor in its --join",
         best->address, cluster);
   }
   if (!is_own(message)) {
     return fmt::format(
         "cluster {0} has dialled an address of --join, but --join leads to none of its members; to "
         "join it, add {1} to --join; to create a separate cluster, run conclavectl member remove "
-        "there for the member that had the address, and restart the node that has it now",
+        "there for a member that had the address, remove it from that cluster's --join, and "
+        "restart "
+        "the node that has it now",
         cluster, best->address);
   }
   return fmt::format("cluster {}: {}", cluster,
@@ -366,10 +373,17 @@ void Joiner::Found() {
   SIM_REACHED("joiner.founded");
   InitialMember self{raft::NodeId(id_), options_.name, options_.peer_urls};
   std::ranges::sort(self.peer_urls);
+  std::set<std::string> urls(self.peer_urls.begin(), self.peer_urls.end());
+  Learn(options_.join_urls, urls);
+  for (const Response& response : responses_) {
+    if (response.message.ok() && IsJoinUrl(response.url))
+      Learn(response.message->peer_urls(), urls);
+  }
   Decide({.cluster_id = std::max<uint64_t>(random_.Next(), 1),
           .member_id = self.id,
           .name = options_.name,
-          .members = {self}});
+          .members = {self},
+          .founding_urls = {urls.begin(), urls.end()}});
 }
 
 void Joiner::Decide(Identity identity) {

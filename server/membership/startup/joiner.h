@@ -60,7 +60,7 @@ class Joiner {
 
   // Returns the response to another node's PeerMethod::kJoin, or an error if that node is meant for
   // another cluster.
-  absl::StatusOr<std::string> Answer(std::string_view request) const;
+  absl::StatusOr<std::string> Answer(std::string_view request);
 
   // Records that a member of some cluster has dialled this node, and listens at `urls`. That
   // prevents a second cluster, but is no reason to join that one.
@@ -106,9 +106,9 @@ class Joiner {
   uint64_t id_ = 0;
   bool founder_ = false;
   bool decided_ = false;
-  bool may_apply_ = false;           // the last round found at most one cluster at --join
-  bool listed_elsewhere_ = false;    // an unidentified cluster has had a member at this node's URL
-  std::set<std::string> seen_urls_;  // of the last formed cluster that this node saw
+  bool may_apply_ = false;                  // the last round found at most one cluster at --join
+  bool listed_elsewhere_ = false;           // an unidentified cluster has had this node's URL
+  std::set<std::string> seen_urls_;         // of the last formed cluster that this node saw
   std::set<std::string> reported_urls_;     // that the other empty nodes saw
   std::set<uint64_t> own_clusters_;         // that this node's settings have identified
   std::set<std::string> own_cluster_urls_;  // where one of those responded in the last round

@@ -29,6 +29,12 @@ constexpr int kFindTicks = 6;
 constexpr Duration kDuplicateProbeTimeout = Milliseconds(500);
 // An accepted address excludes others for this long, so that two copies cannot both be accepted.
 constexpr Duration kMoveHeldFor = Seconds(6);
+// A cluster calls its vacant addresses three times within this time.
+constexpr Duration kListenFirst = Milliseconds(1500);
+// The subject of a call counts as current for this long, which outlasts the rounds of an election.
+constexpr Duration kCallValidFor = Seconds(10);
+// Between the calls to an address of --join at which only this cluster's members respond.
+constexpr Duration kOwnAddressPause = Seconds(5);
 
 template <typename Urls>
 PeerUrls ToPeerUrls(const Urls& urls) {
@@ -59,11 +65,11 @@ MemberLocator::MemberLocator(const Parts& parts)
     return HasDataMark(*parts.storage->file_system, config, identity_.cluster_id, mark);
   };
   process_.set_superseded(has_mark(DataMark::kSuperseded));
-  const bool copy = superseded() || has_mark(DataMark::kCopy);
+  process_.set_contradicted(has_mark(DataMark::kContradicted));
+  const bool copy = left_behind() || has_mark(DataMark::kCopy);
   process_.set_state(copy ? MemberProcess::COPY : MemberProcess::STARTING);
   process_.set_cluster_id(identity_.cluster_id);
   process_.set_instance(parts.instance);
-  process_.set_founder(!identity_.joined() || identity_.original_cluster_id != 0);
   process_.set_explicit_url(config.IsGiven("advertise-host"));
   process_.set_replica(config.replica && !stored_.configuration.IsVoter(identity_.member_id));
   const auto listed = stored_.urls.find(identity_.member_id);
@@ -77,7 +83,14 @@ MemberLocator::MemberLocator(const Parts& parts)
   const bool alone = stored_.configuration.Members() == std::vector{identity_.member_id};
   const bool unused = stored_.last_index == 0 && !process_.moved();
   may_start_ = (!copy && (alone || unused)) || SEEDED_BUG(kCopyActsAsMember);
-  if (!may_start_) StartRound();
+  if (stored_.last_index != 0) history_.NoteAddresses(stored_.urls, /*since_ms=*/0);
+  // The only voter needs no peer to serve, so an old rehearsal would serve at any address.
+  const bool may_be_rehearsal = process_.moved() || !history_.history().replaces().empty();
+  if (uses_join() && !copy && may_be_rehearsal && !SEEDED_BUG(kClaimedAddressUsed) &&
+      stored_.configuration.voters == std::vector{identity_.member_id}) {
+    listen_until_ = parts_.executor->Now() + Wait(kListenFirst);
+  }
+  if (!may_start()) StartRound();
   timer_ = parts_.executor->RunAt(parts_.executor->Now() + kLocatorTick, [this] { Tick(); });
 }
 
@@ -87,15 +100,23 @@ MemberLocator::~MemberLocator() {
 }
 
 std::string MemberLocator::Reason() const {
-  return process_.state() == MemberProcess::STARTING ? "" : ReasonToWait(OwnRequest());
+  if (IsListening() && process_.claimed_by() == 0) {
+    return "checking that no other cluster uses this node's address";
+  }
+  return process_.state() == MemberProcess::STARTING && !IsListening() ? ""
+                                                                       : ReasonToWait(OwnRequest());
 }
 
 // The node's member list lags behind the log until it has caught up.
-void MemberLocator::Attach(Node* node, PeerCalls* peers, Events events) {
+void MemberLocator::Attach(Node* node, PeerCalls* peers, RollbackGuard* guard, Events events) {
   node_ = node;
   peers_ = peers;
   events_ = std::move(events);
-  history_.Attach(node, peers, events_.rolled_back);
+  guard_ = guard;
+  guard->Watch(&node->core(), {.rolled_back = events_.rolled_back,
+                               .contradicted = [this] { Disqualify(DataMark::kContradicted); }});
+  history_.Attach(node, peers, guard, events_.rolled_back);
+  process_.clear_claimed_by();
   process_.set_state(MemberProcess::RUNNING);
   process_.set_renamed(false);
   for (const auto& [id, listed] : Listed()) {
@@ -125,7 +146,12 @@ peerpb::JoinRequest MemberLocator::OwnRequest() const {
     request.set_token(parts_.config->initial_cluster_token);
     for (const std::string& url : own_urls_) request.add_peer_urls(url);
   }
+  const ClusterHistory& history = *request.mutable_history() = history_.history();
   MemberProcess& process = *request.mutable_process() = process_;
+  process.set_founder(history.founded_at().empty()
+                          ? !identity_.joined() && !process_.moved()
+                          : std::ranges::count(history.founded_at(), AddressHash(own_urls_[0])) !=
+                                0);
   process.set_applied_index(parts_.storage->store->applied_index());
   process.set_last_index(node_ == nullptr ? stored_.last_index
                                           : node_->core().last_index().value());
@@ -228,8 +254,24 @@ absl::StatusOr<std::string> MemberLocator::Answer(std::string_view bytes) {
   response.mutable_cluster()->set_cluster_id(identity_.cluster_id);
   response.set_member_id(identity_.member_id.value());
   for (const std::string& url : own_urls_) response.add_peer_urls(url);
+  for (const InitialMember& first : identity_.members) {
+    response.mutable_cluster()->add_initial_members()->add_peerurls(first.peer_urls.front());
+  }
+  // A leader's call claims this address, unless its cluster is itself a copy of this one.
+  const MemberProcess& caller = request.process();
+  const bool claims = caller.cluster_id() == process_.claimed_by() ||
+                      (caller.has_leader() && caller.cluster_id() != identity_.cluster_id &&
+                       !IsLaterCopy(request.history(), history_.history()));
+  if (claims && caller.state() == MemberProcess::RUNNING) YieldAddress(caller.cluster_id());
   ConsiderCaller(request, response);
   return response.SerializeAsString();
+}
+
+// A node that has moved waits for the operator, even if the other cluster releases the address.
+void MemberLocator::YieldAddress(uint64_t cluster_id) {
+  if (!IsListening()) return;
+  process_.set_claimed_by(cluster_id);
+  listen_until_ = process_.moved() ? kNever : parts_.executor->Now() + Wait(kCallValidFor);
 }
 
 // A connection can outlive its process, so only a response proves that a duplicate runs.
@@ -258,7 +300,7 @@ void MemberLocator::Locate(const peerpb::JoinRequest& request, peerpb::JoinRespo
 void MemberLocator::ConsiderCaller(const peerpb::JoinRequest& request,
                                    peerpb::JoinResponse& response) {
   *response.mutable_process() = OwnRequest().process();
-  if (process_.state() == MemberProcess::RUNNING) *response.mutable_history() = history_.history();
+  if (process_.state() != MemberProcess::COPY) *response.mutable_history() = history_.history();
   const MemberProcess& caller = request.process();
   const bool same_cluster = caller.cluster_id() == identity_.cluster_id;
   const raft::NodeId member(request.id());
@@ -269,11 +311,21 @@ void MemberLocator::ConsiderCaller(const peerpb::JoinRequest& request,
     response.set_address_accepted(IsAccepted(member, urls));
     round_wanted_ |= !response.address_accepted();
   }
-  const bool waits = same_cluster ? caller.state() == MemberProcess::WAITING ||
-                                        caller.state() == MemberProcess::COPY
-                                  : caller.superseded() || caller.stranded();
+  const bool waits =
+      same_cluster
+          ? caller.state() == MemberProcess::WAITING || caller.state() == MemberProcess::COPY
+          : caller.superseded() || caller.stranded() || caller.claimed_by() != 0;
+  if (same_cluster && caller.contradicted()) contradicted_callers_[member] = parts_.executor->Now();
   response.set_blocked(waits && !response.address_accepted() && !urls.empty());
   if (response.blocked()) response.set_reason(ReasonToWait(request));
+}
+
+std::set<raft::NodeId> MemberLocator::ContradictedMembers() const {
+  std::set<raft::NodeId> members = guard_->ContradictingMembers();
+  for (const auto& [id, called] : contradicted_callers_) {
+    if (parts_.executor->Now() - called < Wait(kCallValidFor)) members.insert(id);
+  }
+  return members;
 }
 
 // ---- Asking. ----
@@ -281,7 +333,8 @@ void MemberLocator::ConsiderCaller(const peerpb::JoinRequest& request,
 void MemberLocator::Tick() {
   timer_ = parts_.executor->RunAt(parts_.executor->Now() + kLocatorTick, [this] { Tick(); });
   ticks_ = HasLeader() ? 0 : ticks_ + 1;
-  if (process_.state() == MemberProcess::STARTING) {
+  if (node_ != nullptr) history_.NoteAddresses(Listed(), node_->clock().WallMilliseconds());
+  if (process_.state() == MemberProcess::STARTING && process_.claimed_by() == 0) {
     may_start_ |=
         !process_.moved() && round_.successor == 0 && ticks_ * kLocatorTick >= Wait(kStartWaitMax);
     return;
@@ -293,38 +346,74 @@ void MemberLocator::Tick() {
   }
   const bool due =
       round_wanted_ || ticks_ >= kFindTicks || process_.state() == MemberProcess::WAITING;
-  // Even with a leader, a member that is not connected may have been recovered.
-  const bool watches = HasLeader() && (!process_.replica() || !successor_urls_.empty());
-  if ((due || watches) && round_.pending == 0) StartRound(/*only_unconnected=*/!due);
+  if (due && round_.pending == 0) StartRound();
+  if (HasLeader() && !process_.replica()) WatchAddresses();
 }
 
-void MemberLocator::StartRound(bool only_unconnected) {
-  const raft::Configuration& members =
-      node_ != nullptr ? node_->core().configuration() : stored_.configuration;
-  std::set<uint64_t> have_run;
-  for (const etcdserverpb::Member& member : parts_.storage->store->Members()) {
-    if (!member.name().empty()) have_run.insert(member.id());
-  }
-  std::map<std::string, Asked> urls;
-  for (const std::string& url : successor_urls_) urls.try_emplace(url);
-  for (const std::string& url : only_unconnected ? PeerUrls() : join_urls_) urls[url].join = true;
+// A member that is not connected may have been recovered. The leader also calls the spares, which
+// tells any other node there that the address is taken.
+void MemberLocator::WatchAddresses() {
+  const bool claims = node_->leading() && !SEEDED_BUG(kJoinNotWatched);
+  std::set<std::string> urls(claims ? join_urls_.begin() : join_urls_.end(), join_urls_.end());
   for (const auto& [id, listed] : Listed()) {
-    const bool self = id == identity_.member_id;
-    if (only_unconnected && (self || peers_->ConnectedSince(id))) continue;
-    for (const std::string& url : listed) {
-      urls[url].member |=
-          members.IsVoter(id) || (members.Contains(id) && have_run.contains(id.value()));
-      urls[url].voter |= members.IsVoter(id);
+    const bool vacant = id != identity_.member_id && !peers_->ConnectedSince(id);
+    for (const std::string& url : listed) urls.erase(url);
+    if (vacant) urls.insert(listed.begin(), listed.end());
+  }
+  std::erase_if(watched_, [&urls](const auto& entry) { return !urls.contains(entry.first); });
+  peerpb::JoinRequest request = OwnRequest();
+  request.set_through_join(identified_);
+  for (const std::string& url : urls) {
+    if (parts_.executor->Now() < watched_[url].next_call) continue;
+    watched_[url].next_call = kNever;
+    request.set_claims_address(claims && std::ranges::count(join_urls_, url) != 0);
+    parts_.transport->Ask(url, request.SerializeAsString(),
+                          [this, alive = alive_, url](const auto& replies) {
+                            if (*alive) OnWatched(url, replies);
+                          });
+  }
+}
+
+// A member that has not caught up may list the address of a former member.
+void MemberLocator::OnWatched(const std::string& url,
+                              const std::vector<JoinTransport::Reply>& replies) {
+  Watched watched{.next_call = parts_.executor->Now() + kOwnAddressPause};
+  for (const JoinTransport::Reply& reply : replies) {
+    peerpb::JoinResponse response;
+    const bool runs = response.ParseFromString(reply.response.value_or("")) &&
+                      response.has_cluster() &&
+                      response.process().state() == MemberProcess::RUNNING;
+    const bool is_own = IsOfHistory(response, history_.history());
+    if (!runs || !is_own) watched.next_call = {};
+    watched.occupied |= runs && !is_own && !response.process().stranded();
+    if (node_->may_serve() && history_.IsReplacedBy(response, Listed())) {
+      Disqualify(DataMark::kSuperseded);
     }
   }
-  round_ = {.pending = urls.size(),
-            .only_unconnected = only_unconnected,
-            .voters_incomplete = node_ == nullptr};
+  watched_[url] = watched;
+}
+
+std::set<std::string> MemberLocator::OccupiedUrls() const {
+  std::set<std::string> urls;
+  for (const auto& [url, watched] : watched_) {
+    if (watched.occupied && HasLeader()) urls.insert(url);
+  }
+  return urls;
+}
+
+void MemberLocator::StartRound() {
+  const raft::Configuration& members =
+      node_ != nullptr ? node_->core().configuration() : stored_.configuration;
+  std::map<std::string, Asked> urls;
+  for (const std::string& url : join_urls_) urls[url].join = true;
+  for (const auto& [id, listed] : Listed()) {
+    for (const std::string& url : listed) urls[url].voter |= members.IsVoter(id);
+  }
+  round_ = {.pending = urls.size(), .voters_incomplete = node_ == nullptr};
   round_wanted_ = false;
   ticks_ = 0;
   peerpb::JoinRequest request = OwnRequest();
-  for (auto& entry : urls) {
-    entry.second.url = entry.first;
+  for (const auto& entry : urls) {
     request.set_through_join(entry.second.join || identified_);
     parts_.transport->Ask(entry.first, request.SerializeAsString(),
                           [this, alive = alive_, asked = entry.second](const auto& replies) {
@@ -344,19 +433,15 @@ void MemberLocator::OnReply(const JoinTransport::Reply& reply, const Asked& aske
     return;
   }
   const MemberProcess other = response.process();
-  const bool supersedes = Supersedes(response.history(), history_.history());
-  if (supersedes) round_.successor_urls.insert(asked.url);
-  if (supersedes && asked.member) {
-    round_.successor_began_there |= other.founder();
-    round_.successor = other.cluster_id();
-    ConsiderSuccessor();
-  }
-  if (round_.only_unconnected) return;
+  if (history_.IsReplacedBy(response, Listed())) round_.successor = other.cluster_id();
   if (!IsOfHistory(response, history_.history())) {
     const bool newest =
         !round_.other_cluster || other.revision() > round_.other_cluster->revision();
     if (from_join && response.formed() && other.has_leader() && newest)
       round_.other_cluster = other;
+    if (from_join && other.has_leader() && IsLaterCopy(history_.history(), response.history())) {
+      YieldAddress(other.cluster_id());
+    }
     return;
   }
   if (process_.state() == MemberProcess::COPY) return;
@@ -388,9 +473,13 @@ void MemberLocator::LearnMoves(const peerpb::JoinResponse& response, bool from_j
   }
 }
 
+// A member that can get the current list from a leader catches up before it stops for a successor.
 void MemberLocator::FinishRound() {
-  successor_urls_ = round_.successor_urls;
-  ConsiderSuccessor();
+  const auto has_leader = [](const auto& response) { return response.process().has_leader(); };
+  if (round_.successor != 0 && !process_.replica() && !HasLeader() &&
+      std::ranges::none_of(round_.responses, has_leader)) {
+    Disqualify(DataMark::kSuperseded);
+  }
   if (process_.state() == MemberProcess::COPY) return;
   if (node_ != nullptr) return ConsiderOtherCluster();
   const auto& responses = round_.responses;
@@ -429,28 +518,14 @@ void MemberLocator::ConsiderOtherCluster() {
   if (reason != stranded_) events_.stranded(stranded_ = std::move(reason));
 }
 
-// The address may be a former member's, which a rehearsal has taken since. So a member that can get
-// the current list from a leader catches up first. A working cluster also ignores a node that has
-// only joined the successor, because only a founder checks that its predecessor is gone.
-void MemberLocator::ConsiderSuccessor() {
-  if (round_.successor == 0 || process_.replica() || process_.state() == MemberProcess::COPY)
-    return;
-  const auto has_leader = [](const auto& response) { return response.process().has_leader(); };
-  const bool is_proven =
-      HasLeader() || round_.only_unconnected
-          ? node_->may_serve() && round_.successor_began_there
-          : round_.pending == 0 && std::ranges::none_of(round_.responses, has_leader);
-  if (is_proven && !SEEDED_BUG(kSuccessorIgnored)) Disqualify(DataMark::kSuperseded);
-}
-
 // The process exits soon, so it cannot wait for a round in progress.
 void MemberLocator::OnRemovedByPeer() {
-  if (uses_join() || SEEDED_BUG(kSuccessorIgnored)) return;
+  if (uses_join()) return;
   const auto check = [this, alive = alive_](const std::vector<JoinTransport::Reply>& replies) {
     for (const JoinTransport::Reply& reply : replies) {
       peerpb::JoinResponse response;
-      if (*alive && !superseded() && response.ParseFromString(reply.response.value_or("")) &&
-          Supersedes(response.history(), history_.history())) {
+      if (*alive && response.ParseFromString(reply.response.value_or("")) &&
+          history_.IsReplacedBy(response, Listed())) {
         Disqualify(DataMark::kSuperseded);
       }
     }
@@ -465,7 +540,10 @@ void MemberLocator::OnRemovedByPeer() {
 
 // Without the mark, this process could serve again while the original or the successor restarts.
 void MemberLocator::Disqualify(DataMark mark) {
+  if (process_.state() == MemberProcess::COPY) return;
+  if (mark == DataMark::kSuperseded && SEEDED_BUG(kSuccessorIgnored)) return;
   process_.set_superseded(mark == DataMark::kSuperseded);
+  process_.set_contradicted(mark == DataMark::kContradicted);
   process_.set_state(MemberProcess::COPY);
   may_start_ = false;
   round_wanted_ = true;

@@ -1,7 +1,8 @@
 // Keeps each member ID in one place. Before a member starts, the locator asks the other members
 // whether it is a copy or has moved (start_check.h). Later it finds the members that have moved,
-// decides from which addresses a member may connect, and stops this member if another history has
-// replaced its own. The simulator runs it unchanged. On the main event loop.
+// decides from which addresses a member may connect, and watches the cluster's addresses for other
+// clusters. It stops this member if one of those is its successor. The simulator runs it unchanged.
+// On the main event loop.
 #pragma once
 
 #include <cstdint>
@@ -41,7 +42,7 @@ class MemberLocator {
   };
   struct Events {
     std::function<void()> urls_changed;  // Urls has a new result
-    std::function<void()> disqualified;  // it is a copy or superseded, and must stop acting at once
+    std::function<void()> disqualified;  // it has a DataMark, and must stop acting at once
     std::function<void()> rolled_back;   // see HistoryGuard::Attach
     std::function<void()> orphaned;      // another cluster has replaced that of this read replica
     // This read replica has found another cluster at --join, and does not join it.
@@ -62,25 +63,27 @@ class MemberLocator {
 
   // ---- Before the member starts. ----
 
-  bool may_start() const { return may_start_; }
+  bool may_start() const { return may_start_ && !IsListening(); }
   // Returns true if the member may not start, and its cluster has removed it. The node can rejoin.
   bool removed() const { return removed_; }
-  // Returns true if the member may not start, because another history has replaced its own.
-  bool superseded() const { return process_.superseded(); }
+  // Returns true if the member may not start, because its cluster continues with other data.
+  bool left_behind() const { return process_.superseded() || process_.contradicted(); }
   // Returns why the member may not start, or an empty string while the first round is in progress.
   std::string Reason() const;
   // Returns the response to PeerMethod::kJoin, or an error for a node without data.
   absl::StatusOr<std::string> Answer(std::string_view bytes);
-  // Continues for the running member. Requires may_start(). The executor must run no more tasks
-  // once `node` or `peers` is destroyed.
-  void Attach(Node* node, PeerCalls* peers, Events events);
+  // Continues for the running member, and starts `guard`. Requires may_start(). The executor must
+  // run no more tasks once an argument is destroyed.
+  void Attach(Node* node, PeerCalls* peers, RollbackGuard* guard, Events events);
 
   // ---- While it runs. ----
 
   // Completes the response to a request with `locate`.
   void Locate(const peerpb::JoinRequest& request, peerpb::JoinResponse response, Located done);
-  // Returns the addresses of successors that did not stop this member, such as rehearsals.
-  const std::set<std::string>& successor_urls() const { return successor_urls_; }
+  // Returns this cluster's addresses at which another one runs, such as a rehearsal.
+  std::set<std::string> OccupiedUrls() const;
+  // Returns the members that have committed other entries than this one.
+  std::set<raft::NodeId> ContradictedMembers() const;
   // Returns the URLs at which to dial each member, and those that this member announces.
   UrlsByMember Urls() const;
   // Returns why a member that announces `urls` may not connect, or else an empty string.
@@ -102,28 +105,27 @@ class MemberLocator {
   };
   struct Round {
     size_t pending = 0;
-    bool only_unconnected = false;  // it began with a leader, and only looks for a successor
     std::vector<peerpb::JoinResponse> responses = {};  // of this cluster's other members
     bool join_incomplete = false;                      // an address of --join did not respond
     bool voters_incomplete = false;                    // likewise, the address of a listed voter
     // A member of another cluster that has a leader, and responded at an address of --join.
     std::optional<peerpb::MemberProcess> other_cluster = {};
-    uint64_t successor = 0;  // the ID of a cluster that supersedes this one, at a member's address
-    bool successor_began_there = false;
-    std::set<std::string> successor_urls = {};  // including those that are no member's
+    uint64_t successor = 0;  // the ID of a cluster that has replaced this one
   };
-
   // What an address is to this member.
   struct Asked {
-    std::string url;
     bool join = false;
-    bool member = false;  // a voter, or another member that has run
     bool voter = false;
+  };
+  struct Watched {
+    Instant next_call{};  // kNever during a call
+    bool occupied = false;
   };
 
   Duration Wait(Duration wait) const;
   bool uses_join() const { return !join_urls_.empty(); }
   bool HasLeader() const;
+  bool IsListening() const { return parts_.executor->Now() < listen_until_; }
   UrlsByMember Listed() const;
   // Returns the accepted new URLs of a member that is listed at `listed`, if it has any.
   PeerUrls MovedTo(raft::NodeId member, const PeerUrls& listed) const;
@@ -131,15 +133,18 @@ class MemberLocator {
   bool MayBeFollowed(const peerpb::MemberProcess& process) const;
   void Accept(raft::NodeId member, const PeerUrls& urls);
   void ConsiderCaller(const peerpb::JoinRequest& request, peerpb::JoinResponse& response);
+  // Keeps a member that has not started from serving at an address of that cluster.
+  void YieldAddress(uint64_t cluster_id);
   peerpb::JoinRequest OwnRequest() const;
 
   void Tick();
-  void StartRound(bool only_unconnected = false);
+  void WatchAddresses();
+  void OnWatched(const std::string& url, const std::vector<JoinTransport::Reply>& replies);
+  void StartRound();
   void OnReply(const JoinTransport::Reply& reply, const Asked& asked);
   void LearnMoves(const peerpb::JoinResponse& response, bool from_join);
   void FinishRound();
   void ConsiderOtherCluster();
-  void ConsiderSuccessor();
   void Disqualify(DataMark mark);
 
   const Parts parts_;
@@ -156,12 +161,15 @@ class MemberLocator {
   std::map<raft::NodeId, Move> moves_;
   CallerCheck caller_check_{parts_.transport};
   Round round_;
-  std::set<std::string> successor_urls_;
-  std::string stranded_;  // the last reason that was reported
+  std::map<std::string, Watched> watched_;
+  std::map<raft::NodeId, Instant> contradicted_callers_;  // when each last called
+  Instant listen_until_{};  // for the calls of another cluster that uses this address
+  std::string stranded_;    // the last reason that was reported
   bool round_wanted_ = false;
   int ticks_ = 0;  // without a leader, since the last round began
   Node* node_ = nullptr;
   PeerCalls* peers_ = nullptr;
+  RollbackGuard* guard_ = nullptr;
   Events events_;
   TimerId timer_ = 0;
   const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);

@@ -1,6 +1,7 @@
 #include "server/membership/startup/recover_check.h"
 
 #include <algorithm>
+#include <iterator>
 #include <map>
 #include <set>
 
@@ -40,19 +41,20 @@ ResponsesByUrl LocateRunningMembers(const std::set<std::string>& urls, JoinTrans
 
 }  // namespace
 
-absl::StatusOr<bool> CheckRecovery(const ServerConfig& config, const DataDir& data_dir,
-                                   const MemberStorage& storage, JoinTransport& transport,
-                                   EventLoop& loop) {
+absl::StatusOr<PeerUrls> CheckRecovery(const ServerConfig& config, const DataDir& data_dir,
+                                       const MemberStorage& storage, JoinTransport& transport,
+                                       EventLoop& loop) {
   const ClusterHistory own = LoadHistory(data_dir, storage).history();
   const StoredMembership stored = ReadStoredMembership(data_dir.identity(), storage, {});
-  const PeerUrls join_urls = ToStrings(JoinUrlsOf(config).value());
-  std::set<std::string> urls(join_urls.begin(), join_urls.end());
+  PeerUrls founding_urls = ToStrings(config.initial_advertise_peer_urls);
+  std::ranges::copy(ToStrings(JoinUrlsOf(config).value()), std::back_inserter(founding_urls));
+  std::set<std::string> urls(founding_urls.begin(), founding_urls.end());
   for (const auto& [id, listed] : stored.urls) urls.insert(listed.begin(), listed.end());
 
   ResponsesByUrl responses = LocateRunningMembers(urls, transport, loop);
   std::erase_if(responses, [&own](const auto& entry) {
     const peerpb::JoinResponse& other = entry.second;
-    return !IsOfHistory(other, own) && !Supersedes(other.history(), own);
+    return !IsOfHistory(other, own) && !IsLaterCopy(other.history(), own);
   });
   // A majority that runs is about to elect a leader, for example because this member was the last.
   const auto& voters = stored.configuration.voters;
@@ -62,14 +64,12 @@ absl::StatusOr<bool> CheckRecovery(const ServerConfig& config, const DataDir& da
     });
   };
   const bool has_quorum = std::ranges::count_if(voters, runs) > std::ssize(voters) / 2;
-  const auto is_here = [&config](const etcdserverpb::Member& member) {
-    return ShareAddress(member.peerurls(), ToStrings(config.initial_advertise_peer_urls));
+  const auto is_here = [&founding_urls](const etcdserverpb::Member& member) {
+    return ShareAddress(member.peerurls(), founding_urls);
   };
-  bool replaces = true;
   for (const auto& [url, other] : responses) {
     if (!has_quorum && !other.process().has_leader()) continue;
-    replaces = false;
-    if (std::ranges::count(join_urls, url) != 0 ||
+    if (std::ranges::count(founding_urls, url) != 0 ||
         std::ranges::any_of(other.cluster().members(), is_here)) {
       return absl::FailedPreconditionError(fmt::format(
           "--recover: cluster {} has a quorum at {}, so nothing was changed; remove the flag; to "
@@ -78,7 +78,7 @@ absl::StatusOr<bool> CheckRecovery(const ServerConfig& config, const DataDir& da
           HexId(other.cluster().cluster_id()), url));
     }
   }
-  return replaces;
+  return founding_urls;
 }
 
 }  // namespace conclave::server

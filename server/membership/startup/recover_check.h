@@ -2,6 +2,9 @@
 // thread, before the member starts.
 #pragma once
 
+#include <string>
+#include <vector>
+
 #include "absl/status/statusor.h"
 #include "base/net/event_loop.h"
 #include "server/bootstrap/data_dir.h"
@@ -11,11 +14,11 @@
 
 namespace conclave::server {
 
-// Returns true if the recovered cluster replaces the old one, and false if this node is a copy of a
-// cluster that works elsewhere. Fails if --join leads to a working cluster with this data, or if
-// such a cluster has a member at this node's address. Runs `loop` until all calls have ended.
-absl::StatusOr<bool> CheckRecovery(const ServerConfig& config, const DataDir& data_dir,
-                                   const MemberStorage& storage, JoinTransport& transport,
-                                   EventLoop& loop);
+// Returns the peer URLs on which the recovered cluster is founded. Fails if a working cluster with
+// this data has a member at one of them. Runs `loop` until all calls have ended.
+absl::StatusOr<std::vector<std::string>> CheckRecovery(const ServerConfig& config,
+                                                       const DataDir& data_dir,
+                                                       const MemberStorage& storage,
+                                                       JoinTransport& transport, EventLoop& loop);
 
 }  // namespace conclave::server

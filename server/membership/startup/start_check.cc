@@ -65,14 +65,28 @@ bool MayMove(const peerpb::JoinRequest& own, const raft::Configuration& configur
 
 std::string ReasonToWait(const peerpb::JoinRequest& request) {
   const MemberProcess& process = request.process();
+  const char* const rejoin =
+      request.peer_urls().empty() ? "add it with conclavectl member add" : "restart it";
   if (process.superseded()) {
     return fmt::format(
         "this node has stopped serving and keeps its data, because a restore or recovery has "
         "replaced its cluster {}; to use it in the new cluster, move its data directory away and "
-        "{}; if that was only a rehearsal, stop it, delete the file member/superseded here and "
-        "restart this node",
-        HexId(process.cluster_id()),
-        request.peer_urls().empty() ? "add it with conclavectl member add" : "restart it");
+        "{}; to return to its data, see \"Undo a restore\" in docs/operations/backup.md",
+        HexId(process.cluster_id()), rejoin);
+  }
+  if (process.contradicted()) {
+    return fmt::format(
+        "this node has stopped serving, because the disks of a majority were rolled back; it keeps "
+        "acknowledged writes that the cluster lacks; to return to them, restore its data directory "
+        "with --bootstrap-from (docs/operations/backup.md); otherwise move that away and {}",
+        rejoin);
+  }
+  if (process.claimed_by() != 0) {
+    return fmt::format(
+        "this node has the data of cluster {}, but its address or its --join belongs to cluster "
+        "{}; if the data is from a rehearsal, move it away and restart this node; otherwise give "
+        "each cluster its own addresses and --join",
+        HexId(process.cluster_id()), HexId(process.claimed_by()));
   }
   if (process.stranded()) {
     return fmt::format(

@@ -192,7 +192,7 @@ absl::Status WaitUntilMayStart(const ServerConfig& config, MemberLocator& locato
   for (; !locator.may_start() && !locator.removed(); loop->RunTurn(kTurnMax)) {
     if (options.stop_wanted()) return absl::CancelledError("received a stop signal while waiting");
     // A static member exits, as it does after its removal.
-    if (locator.superseded() && config.join.empty()) {
+    if (locator.left_behind() && config.join.empty()) {
       return absl::FailedPreconditionError(locator.Reason());
     }
     if (locator.Reason() == logged) continue;

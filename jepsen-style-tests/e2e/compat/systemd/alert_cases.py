@@ -43,6 +43,8 @@ CASES: dict[str, tuple[Series, str]] = {
     "a static cluster has lost a voter": (leader("a", size=0, connected=2), "VotersMissing"),
     "a voter was removed and not replaced": (leader("a", voters=2, connected=2), "VotersMissing"),
     "a node is blocked": (leader("a", blocked=1), "NodeBlocked"),
+    "another cluster runs on a spare": (leader("a") | target("leader-a", conclave_cluster_occupied_addresses=UP), "OtherCluster"),
+    "a majority was rolled back": (leader("a") | target("m1", conclave_cluster_contradicted_members=UP), "RolledBack"),
     "no majority has space": (leader("a") | target("leader-a", conclave_alarm_nospace=UP, conclave_disk_short=UP), "NoSpace DiskShort"),
     "a stalled member has an old alarm": (leader("a") | target("m1", conclave_alarm_nospace=UP, conclave_disk_short=UP, conclave_disk_stalled=UP), "DiskFull"),
     "data is corrupt": (leader("a") | target("leader-a", conclave_alarm_corrupt=UP, conclave_store_corruptions=UP), "Corrupt StoreCorrupt"),
