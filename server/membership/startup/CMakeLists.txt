@@ -15,6 +15,6 @@ conclave_library(conclave_joiner
 conclave_test(history_rules_test SOURCES history_rules_test.cc DEPS conclave_joiner ONE_THREAD)
 
 conclave_library(conclave_forming
-  SOURCES bootstrap_from.cc recover_check.cc socket_join_transport.cc waiting_node.cc own_host.cc
-  DEPS conclave_http2 conclave_joiner conclave_logging conclave_metrics conclave_net conclave_peer conclave_restore conclave_salvage
+  SOURCES recover_check.cc socket_join_transport.cc waiting_node.cc own_host.cc
+  DEPS conclave_bootstrap_from conclave_http2 conclave_joiner conclave_logging conclave_metrics conclave_net conclave_peer
     nlohmann_json::nlohmann_json)

@@ -1,4 +1,4 @@
-#include "server/membership/startup/bootstrap_from.h"
+#include "server/backup/restore/bootstrap_from.h"
 
 #include <algorithm>
 #include <atomic>
