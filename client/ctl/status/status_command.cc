@@ -1,5 +1,8 @@
 #include "client/ctl/status/status_command.h"
 
+#include <fmt/format.h>
+
+#include <cstdint>
 #include <string>
 
 #include "client/ctl/doctor/observe.h"
@@ -12,9 +15,16 @@ namespace {
 
 constexpr int kDegradedExitStatus = 7;
 constexpr int kUnavailableExitStatus = 8;
+// The lowest revision after --bootstrap-from or --recover, which is kv::kRestoreRevisionStep.
+constexpr std::int64_t kRestoredRevisionMin = 1'000'000'000;
 
 class ClusterStatusCommand : public Command {
  public:
+  void AddFlags(Flags& flags) override {
+    flags.Switch("--require-restored", require_restored_,
+                 "fail unless the cluster's data comes from a restore");
+  }
+
   int Run(Tool& tool, const Words& words) override {
     if (!words.All().empty()) throw Failure(kBadArguments, "status accepts no arguments");
     const std::string& format = tool.options().format;
@@ -34,11 +44,24 @@ class ClusterStatusCommand : public Command {
     } else {
       PrintUnescaped(SummaryText(summary));
     }
-    if (summary.health == ClusterHealth::kHealthy) return kDone;
     if (summary.health == ClusterHealth::kUnknown) return kBadConnection;
+    // Without a quorum, the members that respond may not have fetched the restored data yet.
+    if (require_restored_ && summary.health != ClusterHealth::kUnavailable &&
+        summary.view.revision < kRestoredRevisionMin) {
+      throw Failure(kError,
+                    fmt::format("the cluster was not restored: its revision is {}, and a restore "
+                                "continues at {} or above",
+                                summary.view.revision, kRestoredRevisionMin),
+                    "If it has started empty, stop all nodes, move their data aside, and start "
+                    "the bootstrap member with --bootstrap-from.");
+    }
+    if (summary.health == ClusterHealth::kHealthy) return kDone;
     return summary.health == ClusterHealth::kDegraded ? kDegradedExitStatus
                                                       : kUnavailableExitStatus;
   }
+
+ private:
+  bool require_restored_ = false;
 };
 
 }  // namespace
