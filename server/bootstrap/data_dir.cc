@@ -118,6 +118,15 @@ absl::StatusOr<std::unique_ptr<DataDir>> DataDir::Open(FileSystem& fs, const Ser
         "--data-dir to the directory of the surviving member",
         opened->root_);
   }
+  // With --join, the nodes decide together whether a cluster may be created.
+  if (!has_data && config.join.empty() && config.initial_cluster_state == "new") {
+    if (const std::optional<std::string> old = FindOldData(fs, config)) {
+      return Refuse(
+          "--data-dir: cannot start an empty cluster in {0}: {1} holds the data of a member; "
+          "finish the restore, or to start empty, move {1} to another folder",
+          opened->root_, *old);
+    }
+  }
   if (const std::optional<std::string> near = FindMemberNear(fs, opened->root_)) {
     if (!has_data && config.initial_cluster_state == "new") {
       return Refuse(
@@ -225,6 +234,19 @@ absl::Status DataDir::MoveWalAside() {
 
 bool DataDir::HasRemovedCopy(FileSystem& fs, const ServerConfig& config) {
   return fs.Exists(config.data_dir + kRemovedCopy);
+}
+
+std::optional<std::string> DataDir::FindOldData(FileSystem& fs, const ServerConfig& config) {
+  std::filesystem::path root = std::filesystem::path(config.data_dir).lexically_normal();
+  if (!root.has_filename()) root = root.parent_path();
+  const std::string prefix = root.filename().string() + ".old-";
+  const absl::StatusOr<std::vector<std::string>> names = fs.List(DirectoryOf(root.string()));
+  if (!names.ok()) return std::nullopt;  // a new installation may have no such directory yet
+  for (auto name = names->rbegin(); name != names->rend(); ++name) {
+    const std::filesystem::path folder = root.parent_path() / *name;
+    if (name->starts_with(prefix) && HoldsMember(fs, folder)) return folder.string();
+  }
+  return std::nullopt;
 }
 
 absl::Status DataDir::ChangeClusterId(uint64_t cluster_id) {

@@ -12,6 +12,7 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -35,8 +36,9 @@ class DataDir {
   // making it was interrupted. `config` is completed, and not kept. Errors are one line
   // that names the flag and what was expected: FailedPrecondition if another process has the
   // directory, if it belongs to another member, to etcd or to nobody known, or if a new cluster
-  // would start one level above or below a member's data; InvalidArgument if a new member's
-  // initial-* settings are wrong (validate.h); others are `new_identity`'s or the disk's.
+  // would start one level above or below a member's data, or beside old data; InvalidArgument if a
+  // new member's initial-* settings are wrong (validate.h); others are `new_identity`'s or the
+  // disk's.
   static absl::StatusOr<std::unique_ptr<DataDir>> Open(FileSystem& fs, const ServerConfig& config,
                                                        NewIdentity new_identity);
 
@@ -60,6 +62,8 @@ class DataDir {
   static absl::Status MoveAside(FileSystem& fs, const ServerConfig& config);
   // Returns true if the directory has such a copy.
   static bool HasRemovedCopy(FileSystem& fs, const ServerConfig& config);
+  // Returns a folder DATA_DIR.old-* that holds a member. The manual moves data aside to that name.
+  static std::optional<std::string> FindOldData(FileSystem& fs, const ServerConfig& config);
 
   // Whether `config` leads to a member that has been made already.
   static bool HasMember(FileSystem& fs, const ServerConfig& config);

@@ -342,6 +342,7 @@ std::string Joiner::ObstacleToFounding() const {
   std::set<std::string> names = {options_.name};
   std::string former_member = options_.was_member ? options_.name : "";
   std::string founder;
+  bool restores = options_.has_backup;
   for (const Response& response : responses_) {
     if (std::string obstacle = ObstacleOf(response); !obstacle.empty()) return obstacle;
     if (!response.message.ok()) {
@@ -352,11 +353,14 @@ std::string Joiner::ObstacleToFounding() const {
     if (!node.replica()) names.insert(node.name());
     if (node.was_member()) former_member = node.name();
     if (node.founder()) founder = node.name();
+    restores |= node.has_backup();
   }
-  if (!former_member.empty()) {
+  // The other nodes of a restore keep their old data. A removed founder may have a stale flag.
+  if (!former_member.empty() && (!restores || (founder_ && options_.was_member))) {
     return fmt::format(
-        "no cluster was found, but node {} has been a member of one; to create a "
-        "new cluster, move that node's data directory away and restart it",
+        "no cluster was found, but node {} has been a member of one; move its data directory "
+        "aside and restore with --bootstrap-from, or to create an empty cluster, move that "
+        "directory and its .old-* copies to another folder and restart the node",
         former_member);
   }
   if (!options_.replica && names.size() < options_.cluster_size) {

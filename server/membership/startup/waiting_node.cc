@@ -63,6 +63,7 @@ std::vector<HttpRoute> WaitingRoutes(const std::function<std::string()>& why,
 }
 
 JoinerOptions JoinerOptionsOf(const ServerConfig& config, FileSystem& fs, uint64_t seed) {
+  const bool has_backup = !config.bootstrap_from.empty();
   return {.name = config.name,
           .peer_urls = ToStrings(config.initial_advertise_peer_urls),
           .token = config.initial_cluster_token,
@@ -70,8 +71,9 @@ JoinerOptions JoinerOptionsOf(const ServerConfig& config, FileSystem& fs, uint64
           .cluster_size = static_cast<size_t>(config.cluster_size),
           .bootstrap_member = config.bootstrap_member,
           .replica = config.replica,
-          .was_member = DataDir::HasRemovedCopy(fs, config),
-          .has_backup = !config.bootstrap_from.empty(),
+          .was_member = DataDir::HasRemovedCopy(fs, config) ||
+                        (!has_backup && DataDir::FindOldData(fs, config).has_value()),
+          .has_backup = has_backup,
           .seed = seed,
           .listen_first = NetworkWait(kListenFirst, Milliseconds(config.election_timeout_ms)),
           .zone = config.zone,
