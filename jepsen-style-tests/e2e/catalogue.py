@@ -147,6 +147,7 @@ add_variant("config_layers_full", "e2e full", "config_layers", arguments="--seed
 add_variant("tls_ports_full", "e2e full", "tls_ports", arguments="")
 add("restore_sources", "e2e full", "e2e.api.restore.sources_test", f"{CTL} conclave-backup conclave-snapshot", "protoc")
 add("restore_old_data", "e2e", "e2e.api.restore.old_data_test", f"{CTL} conclave-backup", "protoc")
+add("restore_small_disk", "e2e full", "e2e.api.restore.small_disk", f"{CTL} conclave-backup", "protoc unshare mount", skips=True)
 add("restore_fencing", "e2e", "e2e.api.restore.fencing_test", f"{CTL} conclave-backup", "protoc", arguments="-k Recover")
 add_variant("restore_fencing_full", "e2e full", "restore_fencing", arguments="")
 add("forming_load", "e2e load", "e2e.forming.under_load", f"{CTL} conclave-chaos-clients")

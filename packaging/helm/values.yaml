@@ -48,7 +48,7 @@ bootstrap:
   from: ""
   # The number of the pod that creates the cluster, and reads bootstrap.from.
   member: 0
-  # Restores an archive to this time or revision instead of its newest state.
+  # Restores an archive to this time, such as 2026-12-24T17:00:00Z, or to this revision instead of its newest state.
   time: ""
   revision: 0
   # CLUSTER_ID:MEMBER_ID from the log of a survivor, after the permanent loss of a quorum. This can lose acknowledged writes.

@@ -79,6 +79,10 @@
 {{- fail "bootstrap.member must be the number of a pod, which is less than size" }}
 {{- end }}
 
+{{- if and .Values.bootstrap.from (regexMatch "(?i) ago *$" (toString .Values.bootstrap.time)) }}
+{{- fail "bootstrap.time cannot be an age, because the restore starts later; use a date and time such as 2026-12-24T17:00:00Z" }}
+{{- end }}
+
 {{- if and .Values.bootstrap.from (not .Values.bootstrap.allowed) }}
 {{- fail "bootstrap.from has no effect unless bootstrap.allowed is true" }}
 {{- end }}

@@ -1,6 +1,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <filesystem>
 #include <fstream>
 #include <nlohmann/json.hpp>
@@ -20,6 +21,7 @@
 #include "server/backup/agent/restore_time.h"
 #include "server/backup/agent/verify.h"
 #include "server/backup/restore/restore_member.h"
+#include "server/backup/restore/snapshot_input.h"
 #include "server/bootstrap/data_dir.h"
 #include "server/config/command_line.h"
 
@@ -119,8 +121,17 @@ std::optional<int64_t> RevisionFlag(std::string_view flag, const std::string& te
   return number;
 }
 
-std::optional<int64_t> TimeFlag(const std::string& text) {
+std::optional<int64_t> TimeFlag(const ctl::BackupFlags& flags) {
+  const std::string& text = flags.time;
   if (text.empty()) return std::nullopt;
+  // The server restores when the last node has started, which can be long after the dry run.
+  if (!flags.report.empty() && !flags.dry_run && IsRelativeTime(text)) {
+    throw ctl::Failure(
+        ctl::kBadArguments,
+        fmt::format("--bootstrap-time: cannot restore to \"{}\", because that is later than in the "
+                    "dry run; use the date and time that --bootstrap-dry-run prints",
+                    text));
+  }
   const absl::StatusOr<int64_t> time_ms =
       ParseRestoreTime(text, absl::Now(), ZoneOfVariable(std::getenv("TZ")));
   if (time_ms.ok()) return *time_ms;
@@ -171,6 +182,7 @@ struct RestoredFile {
   std::string content;  // a description
   RestoreSubject subject;
   int64_t final_revision = 0;
+  int64_t archived_ms = 0;  // the timeline's newest time
 };
 
 kv::RevisionClock RevisionClockFlag(const ctl::BackupFlags& flags) {
@@ -211,6 +223,45 @@ void RecordInArchive(const Invocation& invocation, const RestoredFile& file) {
                          MessageOf(status)));
 }
 
+// Returns the uncompressed size of the point's snapshot and of the changes after it. No object
+// records these sizes, so this reads them all.
+uint64_t BytesOfPoint(ObjectStore& store, const Timeline& timeline, const RestorePoint& point,
+                      const Workspace& workspace) {
+  uint64_t bytes = 0;
+  const auto add = [&](uint64_t more) {
+    bytes += more;
+    return workspace.progress("the disk is full; measuring the backup", 0, 0);
+  };
+  Manifest manifest;
+  Require(ReadMessage(store, timeline.KeyOf(point.snapshot), manifest));
+  for (const std::string& part : manifest.parts()) {
+    const std::optional<Name> name = Name::Parse(part);
+    if (name) Require(add(Require(ReadObject(store, timeline.KeyOf(*name))).size()));
+  }
+  for (const Name& name : timeline.segments) {
+    if (name.Precedes(point.snapshot) || name.first > point.revision) continue;
+    Segment segment;
+    Require(ReadMessage(store, timeline.KeyOf(name), segment));
+    Require(ReadEvents(store, timeline, segment, point.snapshot.last,
+                       [&add](const mvccpb::Event& event) { return add(event.ByteSizeLong()); }));
+  }
+  return bytes;
+}
+
+// If the cause of `failure` is a full disk, throws it with the space that the restore needs.
+void ThrowIfDiskFull(const ctl::Failure& failure, absl::FunctionRef<uint64_t()> source_bytes) {
+  const std::string text = failure.what();
+  for (const int error : {ENOSPC, EDQUOT}) {
+    // Some messages have the first letter in lower case.
+    const std::string cause = std::system_category().message(error).substr(1);
+    const size_t at = text.find(cause);
+    if (at == std::string::npos) continue;
+    const absl::Status full = server::WithSpaceNeeded(
+        absl::ResourceExhaustedError(text.substr(0, at + cause.size())), source_bytes());
+    throw ctl::Failure(ctl::kError, std::string(MessageOf(full)));
+  }
+}
+
 // Writes the snapshot file of the restore point.
 RestoredFile RestoreToFile(const Invocation& invocation, const Workspace& workspace,
                            const std::optional<server::ServerConfig>& member,
@@ -229,31 +280,37 @@ RestoredFile RestoreToFile(const Invocation& invocation, const Workspace& worksp
     subject.cluster_size = member->initial_cluster.size();
     subject.token = member->initial_cluster_token;
   }
-  ctl::SnapshotFile file(path);
-  auto replay = Replay::Open(*store, timeline, workspace, point.snapshot);
-  const absl::Status status =
-      replay.ok() ? (*replay)->Advance(point.revision, point.time_limit_ms) : replay.status();
-  if (absl::IsDataLoss(status)) {
-    throw ctl::Failure(
-        ctl::kError,
-        fmt::format("cannot restore revision {} from {}: {}; nothing was restored", point.revision,
-                    timeline.KeyOf(point.snapshot), MessageOf(status)),
-        "Choose another target, or move the corrupt segment or that snapshot out of the archive. "
-        "`conclavectl backup list` then shows what the rest can restore.");
+  int64_t final_revision = 0;
+  RestoredCounts counts;
+  try {
+    ctl::SnapshotFile file(path);
+    auto replay = Replay::Open(*store, timeline, workspace, point.snapshot);
+    const absl::Status status =
+        replay.ok() ? (*replay)->Advance(point.revision, point.time_limit_ms) : replay.status();
+    if (absl::IsDataLoss(status)) {
+      throw ctl::Failure(
+          ctl::kError,
+          fmt::format("cannot restore revision {} from {}: {}; nothing was restored",
+                      point.revision, timeline.KeyOf(point.snapshot), MessageOf(status)),
+          "Choose another target, or move the corrupt segment or that snapshot out of the archive. "
+          "`conclavectl backup list` then shows what the rest can restore.");
+    }
+    Require(status);
+    final_revision = bump ? point.revision + *bump
+                          : AutomaticRevision(invocation, *store, timelines, subject, **replay);
+    for (const std::string& line : (*replay)->warnings()) {
+      ReportLine(invocation, fmt::format("Warning: {}, but this restore does not need it", line));
+    }
+    const auto write = [&file](std::string_view bytes) {
+      file.Write(bytes);
+      return absl::OkStatus();
+    };
+    counts = Require((*replay)->Write(final_revision, write));
+    file.Finish();
+  } catch (const ctl::Failure& failure) {
+    ThrowIfDiskFull(failure, [&] { return BytesOfPoint(*store, timeline, point, workspace); });
+    throw;
   }
-  Require(status);
-  const int64_t final_revision =
-      bump ? point.revision + *bump
-           : AutomaticRevision(invocation, *store, timelines, subject, **replay);
-  for (const std::string& line : (*replay)->warnings()) {
-    ReportLine(invocation, fmt::format("Warning: {}, but this restore does not need it", line));
-  }
-  const auto write = [&file](std::string_view bytes) {
-    file.Write(bytes);
-    return absl::OkStatus();
-  };
-  const RestoredCounts counts = Require((*replay)->Write(final_revision, write));
-  file.Finish();
   if (!point.warning.empty()) ReportLine(invocation, "Warning: " + point.warning);
   if (counts.users > 0) {
     ReportLine(invocation,
@@ -266,7 +323,7 @@ RestoredFile RestoreToFile(const Invocation& invocation, const Workspace& worksp
       point.revision, timeline.name(),
       as_of_ms == 0 ? "" : fmt::format(" as of {}", TimeText(as_of_ms)), counts.keys, counts.leases,
       counts.users, final_revision);
-  return {content, subject, final_revision};
+  return {content, subject, final_revision, timeline.LastTime()};
 }
 
 }  // namespace
@@ -311,7 +368,7 @@ int VerifyArchive(const Invocation& invocation) {
 int RestoreArchive(const Invocation& invocation) {
   const ctl::BackupFlags& flags = invocation.flags;
   const RestoreTarget target{.revision = RevisionFlag("--revision", flags.revision, 1),
-                             .time_ms = TimeFlag(flags.time)};
+                             .time_ms = TimeFlag(flags)};
   if (target.revision && target.time_ms) {
     throw ctl::Failure(ctl::kBadArguments, "--revision and --time exclude each other");
   }
@@ -334,6 +391,14 @@ int RestoreArchive(const Invocation& invocation) {
       fmt::print("Wrote {} with {}\n", flags.output, file.content);
     } else {
       ReportLine(invocation, "Archive: " + file.content);
+    }
+    if (flags.dry_run && target.time_ms) {
+      // The agent may still upload changes from before the target.
+      const absl::Time time = absl::FromUnixMillis(std::min(*target.time_ms, file.archived_ms));
+      ReportLine(invocation,
+                 fmt::format("To restore this point, use --bootstrap-time={0} or "
+                             "ETCD_BOOTSTRAP_TIME={0}",
+                             absl::FormatTime("%Y-%m-%dT%H:%M:%E3SZ", time, absl::UTCTimeZone())));
     }
     return ctl::kDone;
   }

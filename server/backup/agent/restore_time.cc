@@ -76,6 +76,12 @@ absl::StatusOr<absl::TimeZone> ZoneOfVariable(const char* tz) {
       "Europe/Berlin, or give the time with its zone");
 }
 
+bool IsRelativeTime(std::string text) {
+  absl::StripAsciiWhitespace(&text);
+  absl::AsciiStrToLower(&text);
+  return ParseAgo(text, absl::UnixEpoch()).has_value();
+}
+
 absl::StatusOr<int64_t> ParseRestoreTime(std::string text, absl::Time now,
                                          const absl::StatusOr<absl::TimeZone>& local) {
   absl::StripAsciiWhitespace(&text);

@@ -16,6 +16,9 @@ namespace conclave::backup {
 absl::StatusOr<int64_t> ParseRestoreTime(std::string text, absl::Time now,
                                          const absl::StatusOr<absl::TimeZone>& local);
 
+// Returns true if `text` is an age, which means a later time whenever it is parsed again.
+bool IsRelativeTime(std::string text);
+
 // Returns the zone for this value of the variable TZ, which may be null. Fails with
 // InvalidArgument if the machine has no such zone.
 absl::StatusOr<absl::TimeZone> ZoneOfVariable(const char* tz);

@@ -5,6 +5,7 @@
 #include <cerrno>
 #include <cstdlib>
 #include <ctime>
+#include <filesystem>
 #include <optional>
 #include <sstream>
 #include <string>
@@ -33,6 +34,19 @@ namespace {
 
 constexpr Duration kProgressCheckInterval = Milliseconds(50);
 constexpr std::string_view kWarningPrefix = "Warning: ";
+
+// Returns the size of the readable files in a folder and its subfolders.
+uint64_t BytesBelow(const std::string& folder) {
+  uint64_t bytes = 0;
+  std::error_code error;
+  for (std::filesystem::recursive_directory_iterator entry(folder, error), end;
+       !error && entry != end; entry.increment(error)) {
+    std::error_code no_file;
+    const uintmax_t size = entry->file_size(no_file);
+    if (!no_file) bytes += size;
+  }
+  return bytes;
+}
 
 // Turns any source into a snapshot file, and describes it. Blocks.
 class BootstrapSource {
@@ -124,7 +138,10 @@ class BootstrapSource {
                       .wal_directory = config_.bootstrap_wal_dir,
                       .output = request_.snapshot,
                       .report = keep_first});
-    if (!read.ok()) return read.status();
+    if (!read.ok()) {
+      return WithSpaceNeeded(read.status(),
+                             BytesBelow(member) + BytesBelow(config_.bootstrap_wal_dir));
+    }
     if (!loss.empty() || read->diverged) {
       return absl::DataLossError(fmt::format(
           "{0} is not intact ({1}); choose another source, or run `conclavectl snapshot salvage "

@@ -10,6 +10,7 @@
 #include "kvstore/engine/leveldb_home.h"
 #include "raft/core/configuration.h"
 #include "raft/wal/wal.h"
+#include "server/backup/restore/snapshot_input.h"
 #include "server/bootstrap/data_dir.h"
 #include "server/offline_log.h"
 #include "server/storage.h"
@@ -93,7 +94,7 @@ absl::StatusOr<kv::RestoredStore> RestoreMember(FileSystem& fs, const ServerConf
   absl::StatusOr<kv::RestoredStore> restored = Fill(fs, **data_dir, image->reader, request);
   if (!restored.ok()) {
     (*data_dir)->Abandon().IgnoreError();  // the next call does it
-    return restored;
+    return WithSpaceNeeded(restored.status(), image->reader.size_bytes());
   }
   if (absl::Status status = (*data_dir)->Commit(); !status.ok()) return status;
   return restored;

@@ -108,11 +108,16 @@ absl::StatusOr<std::unique_ptr<File>> CopyToTemporaryFile(FileSystem& fs, gzFile
   };
   absl::StatusOr<std::unique_ptr<File>> copy = OpenUnlinkedFile(fs, directory);
   if (!copy.ok()) return cannot_copy(copy.status());
-  for (uint64_t offset = 0; !chunk.empty();) {
-    if (absl::Status s = (*copy)->WriteAt(offset, chunk); !s.ok()) return cannot_copy(s);
+  absl::Status written;
+  uint64_t offset = 0;
+  while (!chunk.empty()) {
+    if (written.ok()) written = (*copy)->WriteAt(offset, chunk);
+    // After a full disk, the rest is read only to find the size.
+    if (!written.ok() && !absl::IsResourceExhausted(written)) break;
     offset += chunk.size();
     if (absl::Status s = ReadInputChunk(input, name, chunk); !s.ok()) return s;
   }
+  if (!written.ok()) return WithSpaceNeeded(cannot_copy(written), offset);
   return copy;
 }
 
@@ -123,6 +128,15 @@ std::string TemporaryDirectory(FileSystem& fs) {
   const char* const chosen = std::getenv("TMPDIR");
   if (chosen != nullptr && *chosen != '\0') return chosen;
   return fs.Exists("/var/tmp") ? "/var/tmp" : "/tmp";
+}
+
+absl::Status WithSpaceNeeded(const absl::Status& status, uint64_t source_bytes) {
+  if (!absl::IsResourceExhausted(status)) return status;
+  constexpr uint64_t kCopies = 3;         // a snapshot, a store, and that store's compactions
+  constexpr uint64_t kWalMebibytes = 32;  // two segments
+  return absl::ResourceExhaustedError(
+      fmt::format("{}; restoring this source needs up to {} MiB of free space on that disk",
+                  MessageOf(status), (kCopies * source_bytes >> 20) + kWalMebibytes));
 }
 
 std::string NameOfSnapshotInput(const std::string& path) {

@@ -2,6 +2,7 @@
 // a bbolt database needs. A pipe or gzip data is copied to a temporary file. Blocks.
 #pragma once
 
+#include <cstdint>
 #include <memory>
 #include <string>
 
@@ -22,5 +23,9 @@ std::string NameOfSnapshotInput(const std::string& path);
 // bbolt database. The error then names the file type. Other errors come from the disk.
 absl::StatusOr<std::unique_ptr<File>> OpenSnapshotInput(FileSystem& fs, const std::string& path,
                                                         const std::string& temporary_directory);
+
+// Returns `status`. If it reports a full disk, adds how much space the restore of a source of this
+// uncompressed size needs.
+absl::Status WithSpaceNeeded(const absl::Status& status, uint64_t source_bytes);
 
 }  // namespace conclave::server

@@ -6,6 +6,7 @@ python3 -m e2e restore_sources [unittest's arguments]
 import hashlib
 import json
 import os
+import re
 import shutil
 import subprocess
 import time
@@ -13,7 +14,7 @@ import unittest
 from pathlib import Path
 
 from cluster import HANG_LIMIT_S
-from e2e.support.backup_agent import Agent
+from e2e.support.backup_agent import Agent, backup
 from e2e.support.joining import Nodes
 from e2e.support.manual import CLEAN_ENVIRONMENT
 from e2e.support.settings import SERVER
@@ -128,6 +129,25 @@ class SourcesTest(unittest.TestCase):
             self.node.set_flag("--revision-clock", clock)
             self.assertEqual(self.restore(self.source) >= FIRST_LONG_REVISION, is_long, clock)
         self.assertRegex(self.node.log(), "(?i)warn +revisions get 16 digits")
+
+    def test_an_age_is_accepted_only_by_the_dry_run_which_prints_the_time_to_use(self) -> None:
+        with Agent(str(self.source), self.nodes.endpoints[:1]) as agent:
+            agent.catch_up()
+            (absolute,) = re.findall(r"ETCD_BOOTSTRAP_TIME=(\S+)", dry_run(self.source, "--bootstrap-time=0s ago"))
+            self.nodes.ctl("del", "k")
+            agent.catch_up()
+            agent.stop()
+        self.assertIn(" 0 keys", backup("restore", self.source, "--time=0s ago", f"--output={self.source}.db"))
+        self.node.kill()
+        self.node.set_flag("--bootstrap-from", self.source)
+        self.node.set_flag("--bootstrap-time", "0s ago")
+        self.nodes.form()  # a member with data ignores the forgotten flags
+        self.node.wipe()
+        self.node.start()
+        self.assertEqual(self.node.wait_exited(), 1)
+        self.assertIn("--bootstrap-dry-run prints", self.node.log())
+        self.node.set_flag("--bootstrap-time", absolute)
+        self.restore(self.source)
 
     def test_a_source_of_an_earlier_release_keeps_microseconds_unless_the_operator_opts_out(self) -> None:
         self.move_aside()

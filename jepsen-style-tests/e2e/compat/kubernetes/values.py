@@ -43,6 +43,7 @@ REJECTED = {
     "bootstrap.from=s3://b,bootstrap.allowed=false": "bootstrap.allowed",
     "bootstrap.from=/var/lib/conclave/data/": "storage.directory",
     "bootstrap.from=s3://b,bootstrap.member=3": "bootstrap.member",
+    "bootstrap.from=s3://b,bootstrap.time=5m ago": "cannot be an age",
     "bootstrap.from=bucket/prod": "/bootstrap/from",
     "bootstrap.from=/backup/prod": "on no volume",
     "bootstrap.from=/backups/prod,backup.existingClaim=archive": "on no volume",
