@@ -24,4 +24,4 @@ def restore_steps(source: str, addresses: list[str]) -> dict[str, str]:
         for heading in headings
         for block in blocks("backup.md", heading)
     ]
-    return dict(zip(("move_aside", "dry_run", "copy_backup", "list_machines", "name_source", "start", "clean_up"), found, strict=True))
+    return dict(zip(("move_aside", "dry_run", "copy_backup", "list_machines", "name_source", "start", "check", "clean_up"), found, strict=True))

@@ -167,6 +167,24 @@ def deleted_keys_are_copied_back(_: Site, machines: list[Machine]) -> None:
     assert machine.run(ALL_ORDERS) == ORDERS
 
 
+def a_rehearsal_changes_neither_the_cluster_nor_the_archive(_: Site, machines: list[Machine]) -> None:
+    machine = machines[0]
+    (rehearsal,) = blocks("backup.md", "Rehearse a restore")
+    assert len(rehearsal.splitlines()) <= 10
+    machine.path("/var/tmp").mkdir()
+    files = "find /var/backups/conclave /var/tmp -printf '%p %s\\n' | sort"
+    listing, revision = machine.run(files), header(machine)["revision"]
+    settings = "set -a\n. /etc/default/conclave\nETCD_WAL_DIR=/var/tmp/wal ETCDCTL_NAMESPACE=other/ CONCLAVE_CONTEXT=production\n"
+    output = machine.run(settings + rehearsal)
+    assert re.search(r"Authentication: +enabled", output) and output.endswith("orders/1\n\norders/2 b\n\n"), output
+    for source in ("backup.db", "/etc/default/conclave"):
+        from_file = re.sub(r"conclavectl backup restore .*", f'cp "$(cd - >/dev/null; realpath {source})" backup.db', rehearsal)
+        done = machine.shell(from_file)
+        assert (done.returncode == 0) == (source == "backup.db") == ("orders/1" in done.stdout), done
+    assert machine.run(files) == listing
+    assert header(machine)["revision"] == revision
+
+
 def a_certificate_resets_the_root_password(_: Site, machines: list[Machine]) -> None:
     machine = machines[0]
     machine.run(reference("The root password is lost"), typed="new\nnew\n")
@@ -208,12 +226,13 @@ def restore(machines: list[Machine], backup: str = "") -> None:
     for machine in machines:
         machine.run(steps["list_machines"])
     settings = first.run("cat /etc/default/conclave")
-    first.run(steps["name_source"])
+    # An operator who corrects the list repeats step 3.
+    first.run(steps["name_source"] + steps["list_machines"])
     for machine in machines:
         machine.run(steps["start"])
     wait_voting(machines)
     endpoints = ",".join(f"https://{machine.address}:2379" for machine in machines)
-    first.run(f"ETCDCTL_ENDPOINTS={endpoints} conclavectl status\n" + steps["clean_up"])
+    first.run(f"ETCDCTL_ENDPOINTS={endpoints} {steps['check']}{steps['clean_up']}")
     assert first.run("cat /etc/default/conclave") == settings
     assert first.run(ALL_ORDERS) == ORDERS
     first.run(f"rm -r {source}")
@@ -331,6 +350,7 @@ JOIN_STEPS = (
     members_are_upgraded_one_by_one,
     the_scheduled_backup_replaces_old_ones,
     deleted_keys_are_copied_back,
+    a_rehearsal_changes_neither_the_cluster_nor_the_archive,
     a_certificate_resets_the_root_password,
     a_member_without_its_data_rejoins,
     a_survivor_recovers_the_cluster,

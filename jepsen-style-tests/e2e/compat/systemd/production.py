@@ -182,7 +182,7 @@ def restore_from_the_last_member(site: Site) -> None:
     survivor.run(steps["move_aside"])
     assert ": 2 keys" in survivor.run(steps["dry_run"])
     survivor.run(steps["list_machines"] + steps["name_source"] + steps["start"])
-    site.admin.wait_for("ETCDCTL_ENDPOINTS=https://10.0.0.1:2379 conclavectl status")
+    site.admin.wait_for("ETCDCTL_ENDPOINTS=https://10.0.0.1:2379 " + steps["check"].strip())
     survivor.run(steps["clean_up"])
     assert site.admin.run("conclavectl get orders/ --prefix --print-value-only").split() == ["paid", "shipped"]
 
