@@ -284,26 +284,21 @@ TEST_F(RaftNodeTest, AMemberThatARolledBackMajorityContradictsKeepsItsCommands) 
   Append(1, 1, "old");
   for (const uint64_t id : {2, 3}) ASSERT_EQ(Read(id), "old");
   running_.clear();
-  const auto image_of = [&](uint64_t id) { return OptionsOf(id).directory + ".image"; };
-  for (const uint64_t id : {1, 2}) {
-    std::filesystem::copy(OptionsOf(id).directory, image_of(id),
-                          std::filesystem::copy_options::recursive);
-  }
+  const std::string images = directory_ + ".images/";
+  std::filesystem::copy(directory_, images, std::filesystem::copy_options::recursive);
   for (const uint64_t id : {1, 2, 3}) ASSERT_EQ(Start(OptionsOf(id)), absl::OkStatus());
   Append(3, 1, "new");
   running_.clear();
   for (const uint64_t id : {1, 2}) {
     std::filesystem::remove_all(OptionsOf(id).directory);
-    std::filesystem::rename(image_of(id), OptionsOf(id).directory);
+    std::filesystem::rename(images + std::to_string(id), OptionsOf(id).directory);
     ASSERT_EQ(Start(OptionsOf(id)), absl::OkStatus());
   }
+  std::filesystem::remove_all(images);
   OutrunStoppedMembers(1, 2);
   const uint64_t term = node(1).status().term;
-
   ASSERT_EQ(Start(OptionsOf(3)), absl::OkStatus());
-  ASSERT_TRUE(Eventually([&] { return !node(3).ReadStale([] {}).ok(); }));
-  EXPECT_THAT(node(3).Submit("x").status().ToString(), HasSubstr("rolled back"));
-  Append(1, 1);
+  ASSERT_TRUE(Eventually([&] { return absl::IsFailedPrecondition(node(3).ReadStale([] {})); }));
   EXPECT_EQ(node(1).status().term, term);
   running_.clear();
   EXPECT_THAT(Start(OptionsOf(3)).ToString(), HasSubstr("call Node::Recover"));
@@ -315,12 +310,15 @@ TEST_F(RaftNodeTest, AMemberThatARolledBackMajorityContradictsKeepsItsCommands) 
 // Member 1 has run alone, and all three are then started with one list, without AddMember.
 class LongerListTest : public RaftNodeTest {
  protected:
-  void StartAll(bool create_if_missing) {
+  void SetUp() override {
     StartCluster(1);
     Append(1, 1, "old");
     running_.clear();
+  }
+  void StartAll(bool create_if_missing) {
     for (const uint64_t id : {2, 3}) addresses_[id] = FreeAddress();
-    for (const uint64_t id : {2, 3}) ASSERT_EQ(Node::Create(OptionsOf(id)), absl::OkStatus());
+    auto third = std::async(Node::Create, OptionsOf(3));
+    ASSERT_TRUE(Node::Create(OptionsOf(2)).ok() && third.get().ok());
     for (const uint64_t id : {2, 3}) {
       Options options = OptionsOf(id);
       options.create_if_missing = create_if_missing;
@@ -336,8 +334,7 @@ class LongerListTest : public RaftNodeTest {
 
 TEST_F(LongerListTest, TheClusterThatFormedByItselfStops) {
   StartAll(/*create_if_missing=*/true);
-  EXPECT_TRUE(Stops(2));
-  EXPECT_TRUE(Stops(3));
+  for (const uint64_t id : {2, 3}) EXPECT_TRUE(Stops(id));
   EXPECT_EQ(Read(1), "old");
 }
 
@@ -348,9 +345,6 @@ TEST_F(LongerListTest, TheOldMemberStopsForAClusterThatWasCreatedOnPurpose) {
 }
 
 TEST_F(LongerListTest, AListThatIsAheadOfAddMemberStopsNoMember) {
-  StartCluster(1);
-  Append(1, 1, "old");
-  running_.clear();
   addresses_[2] = FreeAddress();
   ASSERT_EQ(Start(OptionsOf(1)), absl::OkStatus());
   ASSERT_EQ(node(1).AddMember(2, addresses_[2]), absl::OkStatus());

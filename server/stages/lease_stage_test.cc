@@ -222,8 +222,13 @@ TEST_F(LeaseStageTest, RevokeWhoseEntryMayStillBeAppliedIsNotRepeated) {
   stage_.OnApplied(Term(1));
   lane_.Advance(Seconds(3));
   EXPECT_EQ(Revoked(1).size(), 1u);
-  lane_.Advance(Seconds(60));  // far beyond the proposer's timeout
-  EXPECT_TRUE(Revoked(1).empty());
+  // Far beyond the proposer's timeout, while nothing is applied.
+  for (int second = 0; second < 60; ++second) {
+    lane_.Advance(Seconds(1));
+    for (const raft::Proposal& proposal : queue_.TakeProposals(Term(1), /*leading=*/true)) {
+      EXPECT_EQ(kv::KindOf(proposal.payload.view()), kv::CommandKind::kLeaseCheckpoint);
+    }
+  }
 }
 
 // ---- Pacing. ----

@@ -292,6 +292,7 @@ class ChangeProposerTest : public ProposerTest {
  protected:
   void Change(raft::MemberChangeKind kind, uint64_t term) {
     proposer_.ProposeChange(kv::CommandKind::kMemberAdd, "member", {{kind, NodeId(9)}}, Term(term),
+                            /*precondition=*/nullptr,
                             [this](kv::ApplyResult result) { answers_.push_back(result.status); });
   }
 };

@@ -177,7 +177,7 @@ class JoinTest(unittest.TestCase):
             time.sleep(PEERS_KNOWN_S)
             diagnosis = nodes.ctl("doctor", via=production, status=8)
             for node in (copy, dead):
-                self.assertIn(f"restored from this one runs at {node.peer_url}", diagnosis)
+                self.assertIn(f"Another cluster runs at {node.peer_url}", diagnosis)
             nodes.ctl("put", "k", "new", via=production)
 
     def test_a_rolled_back_disk_is_noticed_after_a_leader_change(self):

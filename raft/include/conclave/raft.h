@@ -176,7 +176,8 @@ class Node {
   //   FailedPrecondition  the directory is in use or belongs to another member; or it is empty, and
   //                       this member may neither found a cluster nor join one
   //   Unavailable         the address cannot be listened on, or no member answered a join
-  //   DataLoss            the directory is corrupt or incomplete, or belongs to a second cluster
+  //   DataLoss            the directory is corrupt or incomplete, belongs to a second cluster, or
+  //                       has commands that a rolled-back majority has lost
   static absl::StatusOr<std::unique_ptr<Node>> Start(Options options, StateMachine* machine);
 
   // Calls Stop.
@@ -199,7 +200,8 @@ class Node {
   // Rethrows an exception of `query`.
   absl::Status Read(const std::function<void()>& query);
   // Like Read, but on the present state, which may be outdated. It needs no leader. After a
-  // restart it waits until this member has the state that it had before.
+  // restart it waits until this member has the state that it had before. Returns
+  // FailedPrecondition once a rolled-back majority has contradicted this member's commands.
   absl::Status ReadStale(const std::function<void()>& query);
 
   // Saves the state that ReadStale would see to the file `snapshot` in the directory, and compacts

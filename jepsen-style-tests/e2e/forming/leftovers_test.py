@@ -1,0 +1,166 @@
+"""Rehearsals that are left on machines, and disks that are rolled back.
+
+python3 -m e2e forming_leftovers_full
+"""
+
+import os
+import shutil
+import unittest
+
+from cluster.production import join_flags
+from e2e.forming.history_test import expect_exit, form, form_static, kill_all, make_alone
+from e2e.support.joining import Nodes
+
+
+def rehearse(nodes, source, standby):
+    nodes.ctl("snapshot", "save", f"{nodes.directory}/snapshot", via=[source])
+    make_alone(standby)
+    standby.set_flag("--bootstrap-from", f"{nodes.directory}/snapshot")
+    standby.start()
+
+
+def take_images(nodes):
+    """Stops all members, copies their disks, starts them again and writes to the key k."""
+    kill_all(nodes)
+    for node in nodes:
+        shutil.copytree(node.data_dir, f"{node.data_dir}.image")
+    nodes.start(list(nodes))
+    nodes.ctl("put", "k", "only-copy")
+    for node in nodes:
+        nodes.ctl("get", "k", via=[node])
+
+
+def roll_back(node):
+    node.wipe()
+    os.rename(f"{node.data_dir}.image", node.data_dir)
+
+
+def metric(node, name):
+    return next(line for line in node.request("/metrics")[1].splitlines() if line.startswith(f"{name} ")).split()[1]
+
+
+def expect_other_cluster(nodes, members, other):
+    members[0].wait(lambda: any(metric(each, "conclave_cluster_occupied_addresses") == "1" for each in members), "the other cluster in the metrics")
+    assert f"Another cluster runs at {other.peer_url}" in nodes.ctl("doctor", via=members, status=8)
+
+
+class RehearsalTest(unittest.TestCase):
+    def test_an_old_rehearsal_waits_at_a_dead_members_address(self):
+        with Nodes(4) as nodes:
+            *production, dead = form(nodes)
+            rehearse(nodes, dead, nodes[3])
+            nodes[3].wait_ready()
+            nodes[3].kill()
+            dead.wipe()
+            os.rename(nodes[3].data_dir, dead.data_dir)
+            dead.start()
+            dead.wait_waiting("if the data is from a rehearsal")
+            production[0].wait(lambda: production[0].roster().get("waiting"), "the rehearsal in its roster")
+            nodes.ctl("put", "k", "new", via=production)
+            dead.wipe()
+            nodes.start([dead])
+            self.assertEqual(nodes.ctl("get", "k", via=[dead]), "k\nnew\n")
+
+    def test_a_rehearsal_on_a_spare_waits_and_doctor_names_one_that_began_during_an_outage(self):
+        with Nodes(4) as nodes:
+            for node in nodes:
+                node.cluster_flags = [*join_flags(list(nodes)), "--join-insecure", "--cluster-size=3"]
+            for node in nodes:
+                node.start()
+            production, spare = form(nodes), nodes[3]
+            spare.kill()
+            rehearse(nodes, production[0], spare)
+            spare.wait_waiting("nor in its --join")
+            kill_all(nodes)
+            nodes.start([spare])
+            nodes.start(production)
+            expect_other_cluster(nodes, production, spare)
+            nodes.ctl("put", "k", "new", via=production)
+
+    def test_a_restored_single_member_restarts_beside_a_rehearsal_on_its_spare(self):
+        with Nodes(2, size=1) as nodes:
+            member, spare = nodes
+            form(nodes)
+            nodes.ctl("snapshot", "save", f"{nodes.directory}/first", via=[member])
+            member.wipe()
+            member.set_flag("--bootstrap-from", f"{nodes.directory}/first")
+            nodes.start([member])
+            rehearse(nodes, member, spare)
+            spare.wait_ready()
+            kill_all(nodes)
+            for node in (spare, member):
+                node.cluster_flags = [*join_flags([member, spare]), "--join-insecure", "--cluster-size=1"]
+                nodes.start([node])
+            expect_other_cluster(nodes, [member], spare)
+
+    def test_a_forced_rehearsal_does_not_start_in_a_static_members_place(self):
+        with Nodes(4) as nodes:
+            *production, dead = nodes.members[:3]
+            for node in nodes.members[:3]:
+                node.cluster_flags = ["--initial-cluster=" + ",".join(f"{each.name}={each.peer_url}" for each in nodes.members[:3])]
+            form(nodes)
+            dead.kill()
+            standby = nodes[3]
+            os.rename(dead.data_dir, standby.data_dir)
+            standby.cluster_flags = ["--force-new-cluster"]
+            nodes.start([standby])
+            standby.kill()
+            os.rename(standby.data_dir, dead.data_dir)
+            dead.start()
+            expect_exit(dead, "if that was a rehearsal")
+            nodes.ctl("put", "k", "new", via=production)
+
+
+class RollbackTest(unittest.TestCase):
+    def test_the_intact_member_stops_and_is_the_source_of_a_restore(self):
+        with Nodes(3) as nodes:
+            intact, *pair = form(nodes)
+            take_images(nodes)
+            kill_all(nodes)
+            for node in pair:
+                roll_back(node)
+            nodes.start(pair)
+            nodes.ctl("put", "k", "forked", via=pair)
+            for _ in ("it meets the majority", "it has restarted"):
+                intact.kill()
+                intact.start()
+                intact.wait_waiting("the disks of a majority were rolled back")
+            pair[0].wait(lambda: metric(pair[0], "conclave_cluster_contradicted_members") == "1", "the member in its metrics")
+            self.assertIn(f"{intact.name} has committed other entries", nodes.ctl("doctor", via=pair, status=8))
+            self.assertEqual(nodes.ctl("get", "k", via=pair), "k\nforked\n")
+
+            kill_all(nodes)
+            for node in nodes:
+                os.rename(node.data_dir, f"{node.data_dir}.old-1")
+            intact.set_flag("--bootstrap-from", f"{intact.data_dir}.old-1")
+            nodes.form()
+            self.assertEqual(nodes.ctl("get", "k"), "k\nonly-copy\n")
+
+    def test_a_static_member_exits_and_keeps_its_data(self):
+        with Nodes(3) as nodes:
+            intact, *pair = form_static(nodes)
+            take_images(nodes)
+            kill_all(nodes)
+            for node in pair:
+                roll_back(node)
+            nodes.start(pair)
+            intact.start()
+            expect_exit(intact, "the disks of a majority were rolled back")
+            kill_all(nodes)
+            intact.set_flag("--force-new-cluster")
+            nodes.start([intact])
+            self.assertEqual(nodes.ctl("get", "k"), "k\nonly-copy\n")
+
+    def test_one_old_disk_or_a_rollback_beside_the_intact_member_stops_no_member(self):
+        for count in (1, 2):
+            with self.subTest(count), Nodes(3) as nodes:
+                form(nodes)
+                take_images(nodes)
+                for node in nodes:
+                    self.assertEqual(node.terminate(), 0)
+                for node in nodes.members[:count]:
+                    roll_back(node)
+                nodes.start([nodes[2], nodes[0]])
+                nodes.start(list(nodes))
+                for node in nodes:
+                    self.assertEqual(nodes.ctl("get", "k", via=[node]), "k\nonly-copy\n")
