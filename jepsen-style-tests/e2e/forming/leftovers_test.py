@@ -126,7 +126,7 @@ class RollbackTest(unittest.TestCase):
                 intact.start()
                 intact.wait_waiting("the disks of a majority were rolled back")
             pair[0].wait(lambda: metric(pair[0], "conclave_cluster_contradicted_members") == "1", "the member in its metrics")
-            self.assertIn(f"{intact.name} has committed other entries", nodes.ctl("doctor", via=pair, status=8))
+            self.assertIn(f"{intact.name} has committed other entries", nodes.ctl("doctor", "--command-timeout=10s", via=pair, status=8))
             self.assertEqual(nodes.ctl("get", "k", via=pair), "k\nforked\n")
 
             kill_all(nodes)
