@@ -189,7 +189,13 @@ class PermissionRules {
     const PermissionState& state = states_[moment.changes];
     if (!state.enabled()) return Certainty::kYes;
     const std::string& user = operation.by.user;
-    const Certainty known = user.empty() ? Certainty::kNo : state.Knows(operation.by);
+    Certainty known = user.empty() ? Certainty::kNo : state.Knows(operation.by);
+    // A member that lags accepts the token of a deleted user. The store then gives it no rights,
+    // which are enough to revoke a lease without keys.
+    const bool only_leases = operation.keys.empty() && !operation.leases.empty();
+    if (known == Certainty::kNo && only_leases && !user.empty() && !state.HasUser(user)) {
+      known = Certainty::kMaybe;
+    }
     if (known == Certainty::kNo || state.IsRoot(user)) return known;
     if (operation.root) return Certainty::kNo;
     const bool by_keys =

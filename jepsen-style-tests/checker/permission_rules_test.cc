@@ -221,6 +221,22 @@ TEST(PermissionRulesTest, WhoUsesALeaseMayWriteItsKeys) {
   EXPECT_EQ(story.Anomaly(), "permission-exceeded");
 }
 
+TEST(PermissionRulesTest, ADeletedUserMayStillRevokeOnlyALeaseWithoutKeys) {
+  Story story;
+  story.Change(Grant(Story::RoleOf("ann"), {.key = "a", .writes = true}));
+  story.Put("ann", "a", Outcome::kOk, 7);
+  story.Change(OfUser(Kind::kDeleteUser, "ann"));
+  const auto revoke = [&story](int64_t lease) {
+    UserOperation& operation = story.Do("ann", {});
+    operation.keys.clear();
+    operation.leases = {lease};
+  };
+  revoke(8);
+  EXPECT_TRUE(story.Check().passed()) << story.Check().explanation;
+  revoke(7);
+  EXPECT_EQ(story.Anomaly(), "permission-exceeded");
+}
+
 TEST(PermissionRulesTest, ASignInEndsWithItsPassword) {
   Story story;
   story.Change(Grant(Story::RoleOf("ann"), {.key = "a", .reads = true}));

@@ -25,6 +25,7 @@ class PermissionState {
   // The user is still the one that signed in. Who has a certificate always is, as a user without
   // any rights if there is none of that name.
   Certainty Knows(const Identity& identity) const;
+  bool HasUser(const std::string& user) const { return users_.contains(user); }
   bool HasPassword(const std::string& user, const std::string& password) const;
   bool IsRoot(const std::string& user) const;
   // By all roles of the user together.
