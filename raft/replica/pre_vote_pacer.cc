@@ -8,12 +8,6 @@
 #include "raft/core/state.h"
 
 namespace conclave::server {
-namespace {
-
-// The time in which a rival can collect its grants, store its vote and ask for this member's.
-constexpr int kHeartbeatsForRival = 2;
-
-}  // namespace
 
 PreVotePacer::PreVotePacer(Executor* executor, const raft::Core* core, raft::Transport* transport,
                            const PeerCalls* peers, Deliver deliver)
@@ -66,12 +60,13 @@ void PreVotePacer::OnRival(raft::NodeId rival, const raft::VoteRequest& request)
   const auto rival_log = std::tuple(request.last_term, request.last_index);
   if (rival_log < own_log) return;
   // The rival gets this member's grant, and may win with it.
-  const Duration wait = kHeartbeatsForRival * state.config.heartbeat_interval;
-  RepeatAfter(wait);
+  RepeatAfter(2 * state.config.heartbeat_interval);
   const bool is_better = rival_log > own_log || rival < state.config.id;
   if (!is_better || release_timer_ != 0 || std::exchange(attempt_.has_yielded, true)) return;
   SIM_REACHED("stages.pre_vote.yielded");
-  release_timer_ = executor_->RunAt(executor_->Now() + wait, [this] { Release(); });
+  // The rival needs a round trip and a sync before it asks for this member's vote.
+  release_timer_ =
+      executor_->RunAt(executor_->Now() + state.config.election_timeout / 2, [this] { Release(); });
 }
 
 void PreVotePacer::RepeatAfter(Duration delay) {
