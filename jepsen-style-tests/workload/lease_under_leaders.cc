@@ -25,6 +25,7 @@ constexpr Duration kSeenAfter = Seconds(20);       // later
 constexpr int64_t kAbandonedTtlS = 14;
 constexpr Duration kTenure = Seconds(3);  // and an election timeout
 constexpr Duration kOutlivedMax = Seconds(100);
+constexpr int kPlaceWaitMaxS = 10;
 
 class LeaseUnderLeaders : public Lease {
  public:
@@ -66,6 +67,16 @@ Co<void> LeaseUnderLeaders::HandOver(Session& session, bool timers) {
 
 // If every leader gave it the full TTL, it would never end.
 Co<void> LeaseUnderLeaders::ComeAndGo(Session& session) {
+  // A leader may have time for only one checkpoint entry, in which this lease needs a place.
+  const size_t places = world().options().member.node.leases.leases_per_checkpoint_max;
+  const auto has_place = [&] {
+    Member* const leader = world().leader();
+    return leader != nullptr && leader->store().lessor().size() < places;
+  };
+  for (int second = 0; !has_place(); ++second) {
+    if (second == kPlaceWaitMaxS) co_return;
+    co_await session.Sleep(Seconds(1));
+  }
   const auto abandoned = co_await session.LeaseGrant(0, kAbandonedTtlS);
   if (!abandoned.ok()) co_return;
   const Duration tenure = kTenure + world().options().member.node.core.election_timeout;

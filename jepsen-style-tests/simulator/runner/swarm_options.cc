@@ -69,8 +69,8 @@ void DrawSnapshots(Random random, const NetworkOptions& network, MemberOptions& 
   if (TimeOfChunk(member) > Milliseconds(200) || SlowPartOfRoundTrip(network) > Milliseconds(50)) {
     source.chunk_bytes = 64 << 10;
   }
-  // The same holds for the smallest chunks if each of them needs a long round trip.
-  if (network.delay_max >= Milliseconds(2) && source.held_back_bytes_max < (1 << 20)) {
+  // The smallest chunks need too many long round trips, also to finish under one leader.
+  if (network.delay_max >= Milliseconds(2)) {
     source.chunk_bytes = std::max<size_t>(source.chunk_bytes, 4 << 10);
   }
 }

@@ -166,16 +166,15 @@ TEST(SwarmOptionsTest, TheSlowestNetworkGetsLargeSnapshotChunks) {
   }
 }
 
-// With 20 ms for 500 bytes, the workloads write 40 KiB long before a snapshot has arrived.
-TEST(SwarmOptionsTest, TinyChunksOnLongLinksMayHoldBackMuchOfTheLog) {
-  const auto is_slow = [](const SwarmOptions& options) {
-    return options.world.network.delay_max >= Milliseconds(20) &&
-           options.world.member.node.snapshot_source.chunk_bytes < 1000;
+// With 20 ms for 500 bytes, a snapshot takes longer than a small log or a workload's leader lasts.
+TEST(SwarmOptionsTest, OnlyShortLinksGetTinySnapshotChunks) {
+  const auto is_tiny = [](const SwarmOptions& options) {
+    return options.world.member.node.snapshot_source.chunk_bytes < 1000;
   };
-  EXPECT_TRUE(std::ranges::any_of(Drawn(), is_slow));
+  EXPECT_THAT(Percent(is_tiny), Ge(5));
   for (const SwarmOptions& options : Drawn()) {
-    if (!is_slow(options)) continue;
-    ASSERT_GE(options.world.member.node.snapshot_source.held_back_bytes_max, 1u << 20);
+    if (!is_tiny(options)) continue;
+    ASSERT_LT(options.world.network.delay_max, Milliseconds(2));
   }
 }
 
