@@ -85,6 +85,7 @@ class Server : private NodeObserver {
   void OnPublished() override;
   void OnMembersChanged() override;
   void OnRemoved() override;
+  void OnContradicted() override { locator_->Disqualify(DataMark::kContradicted); }
 
   void UpdatePeers();
   void OnRolledBack();

@@ -97,7 +97,12 @@ Node::Node(const NodeOptions& options, const Executors& executors, Clock* clock,
                 .store = &store(),
                 .home = storage->engine_home.get(),
                 .apply = std::bind_front(&Node::OnApply, this),
-                .installed = std::bind_front(&Node::OnSnapshotOpened, this)}),
+                .installed = std::bind_front(&Node::OnSnapshotOpened, this),
+                .is_quarantined = [this] { return fenced() || rebuild_.under_way(); },
+                .contradicted =
+                    [this, lane = lane_] {
+                      lane->Post([this] { observers_.Notify(&NodeObserver::OnContradicted); });
+                    }}),
       replica_(ReplicaOptionsOf(options),
                {.main = lane_,
                 .background = executors.background,

@@ -23,6 +23,8 @@ class NodeObserver {
   virtual void OnMembersChanged() {}
   // Reports, once, that HasLeft has become true for this member.
   virtual void OnRemoved() {}
+  // Reports that the leader's snapshot lacks a write that this member has applied.
+  virtual void OnContradicted() {}
   // Reports that this member has run low on disk space or quota, or has recovered.
   virtual void OnSpaceNews(SpaceNews /*event*/) {}
   // Reports that Node::sheds_clients has changed.

@@ -2,12 +2,14 @@
 
 #include <fmt/format.h>
 
+#include <optional>
 #include <string>
 
 #include "base/seeded_bug.h"
 #include "kvstore/command_check.h"
 #include "kvstore/engine/corruption_guard.h"
 #include "kvstore/engine/snapshot.h"
+#include "kvstore/mvcc/keys.h"
 #include "server/stages/command_proposer.h"
 
 namespace conclave::server {
@@ -34,23 +36,39 @@ class OutgoingEngine : public OutgoingSnapshot {
   kv::SnapshotReader reader_;
 };
 
-// Checks that a member could start on the engine, because installing it cannot be undone.
-absl::Status CheckOpens(kv::Engine* engine) {
-  kv::StoreOptions options;
-  options.record_cache_bytes = 0;
-  const absl::StatusOr<std::unique_ptr<kv::Store>> store = kv::Store::Open(engine, options, {});
-  if (!store.ok()) return store.status();
-  const std::string configuration = (*store)->position().configuration;
-  if (configuration.empty()) return absl::OkStatus();
-  return raft::DecodeConfiguration(configuration).status();
-}
+// The last write of a healthy store. A later state of the same history has it too, unless it is
+// compacted. This finds a rolled-back majority for which RollbackGuard has no marks.
+struct LastWrite {
+  // Returns nothing if the event is compacted or corrupt.
+  std::optional<std::string> ReadIn(const kv::EngineReader& reader) const {
+    kv::CorruptionGuard guard;
+    std::optional<std::string> row = reader.Get(kv::HistoryKey({.main = revision}));
+    return guard.status().ok() ? row : std::nullopt;
+  }
+  bool IsMissingIn(const kv::Store& store, const kv::Engine& engine) const {
+    const std::optional<std::string> theirs = ReadIn(engine);
+    return store.revision() < revision || (event && theirs && *event != *theirs);
+  }
+
+  int64_t revision = 0;
+  std::optional<std::string> event = {};
+};
 
 class IncomingEngine : public IncomingSnapshot {
  public:
-  IncomingEngine(kv::EngineHome* home, StoreMachine::Installed installed)
-      : home_(home), installed_(std::move(installed)) {}
+  explicit IncomingEngine(const StoreMachine::Parts& parts)
+      : home_(parts.home), installed_(parts.installed), contradicted_(parts.contradicted) {
+    if (parts.is_quarantined() || SEEDED_BUG(kContradictionIgnored) ||
+        SEEDED_BUG(kHistoriesNotCompared)) {
+      return;
+    }
+    last_write_.revision = parts.store->revision();
+    present_ = *parts.engine;
+  }
 
   void Start() override {
+    if (present_ != nullptr) last_write_.event = last_write_.ReadIn(*present_->NewView());
+    present_ = nullptr;
     started_ = Take(home_->StartIncoming());
     if (started_.ok()) writer_ = std::make_unique<kv::SnapshotWriter>(engine_.get());
   }
@@ -94,12 +112,29 @@ class IncomingEngine : public IncomingSnapshot {
       return absl::DataLossError(fmt::format("its applied index is {}, expected {}",
                                              position->index, expected.index.value()));
     }
-    if (absl::Status opens = CheckOpens(engine_.get()); !opens.ok()) return opens;
+    if (absl::Status opens = CheckStore(); !opens.ok()) return opens;
     if (!SEEDED_BUG(kSnapshotNotFlushed)) engine_->Flush();
     // A lack of space shows only now, because earlier writes may have stayed in memory.
     absl::Status space = engine_->CheckSpace();
     if (space.ok()) Close();
     return space;
+  }
+
+  // Checks that this member can start on the engine, because installing it cannot be undone.
+  absl::Status CheckStore() {
+    kv::StoreOptions options;
+    options.record_cache_bytes = 0;
+    const absl::StatusOr<std::unique_ptr<kv::Store>> store =
+        kv::Store::Open(engine_.get(), options, {});
+    if (!store.ok()) return store.status();
+    if (last_write_.IsMissingIn(**store, *engine_)) {
+      contradicted_();
+      return absl::DataLossError(
+          fmt::format("it lacks this member's write of revision {}", last_write_.revision));
+    }
+    const std::string configuration = (*store)->position().configuration;
+    if (configuration.empty()) return absl::OkStatus();
+    return raft::DecodeConfiguration(configuration).status();
   }
 
   void Close() {
@@ -109,6 +144,9 @@ class IncomingEngine : public IncomingSnapshot {
 
   kv::EngineHome* const home_;
   const StoreMachine::Installed installed_;
+  const std::function<void()> contradicted_;
+  std::shared_ptr<kv::Engine> present_;  // until Start has read its last write
+  LastWrite last_write_;
   absl::Status started_;
   std::unique_ptr<kv::Engine> engine_;
   std::unique_ptr<kv::SnapshotWriter> writer_;
@@ -143,7 +181,7 @@ std::unique_ptr<OutgoingSnapshot> StoreMachine::ReadSnapshot() {
 }
 
 std::unique_ptr<IncomingSnapshot> StoreMachine::ReceiveSnapshot() {
-  return std::make_unique<IncomingEngine>(parts_.home, parts_.installed);
+  return std::make_unique<IncomingEngine>(parts_);
 }
 
 }  // namespace conclave::server

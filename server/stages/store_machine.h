@@ -29,6 +29,10 @@ class StoreMachine : public StateMachine {
     std::function<void(std::vector<raft::Entry>)> apply = nullptr;
     // Switches the store to the engine of a snapshot, which has replaced the old one on disk.
     Installed installed = nullptr;
+    // Returns true if the store is known to be wrong, so that any snapshot may replace it.
+    std::function<bool()> is_quarantined = nullptr;
+    // Reports a snapshot that lacks the store's last write. It is not installed. Any thread.
+    std::function<void()> contradicted = nullptr;
   };
 
   explicit StoreMachine(Parts parts) : parts_(std::move(parts)) {}

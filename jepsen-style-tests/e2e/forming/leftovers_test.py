@@ -5,10 +5,11 @@ python3 -m e2e forming_leftovers_full
 
 import os
 import shutil
+import time
 import unittest
 
 from cluster.production import join_flags
-from e2e.forming.history_test import expect_exit, form, form_static, kill_all, make_alone
+from e2e.forming.history_test import PEERS_KNOWN_S, expect_exit, form, form_static, kill_all, make_alone
 from e2e.support.joining import Nodes
 
 
@@ -57,6 +58,10 @@ class RehearsalTest(unittest.TestCase):
             dead.wait_waiting("if the data is from a rehearsal")
             production[0].wait(lambda: production[0].roster().get("waiting"), "the rehearsal in its roster")
             nodes.ctl("put", "k", "new", via=production)
+            kill_all(nodes)
+            dead.start()
+            dead.wait_waiting("if the data is from a rehearsal")
+            nodes.start(production)
             dead.wipe()
             nodes.start([dead])
             self.assertEqual(nodes.ctl("get", "k", via=[dead]), "k\nnew\n")
@@ -92,6 +97,30 @@ class RehearsalTest(unittest.TestCase):
                 node.cluster_flags = [*join_flags([member, spare]), "--join-insecure", "--cluster-size=1"]
                 nodes.start([node])
             expect_other_cluster(nodes, [member], spare)
+
+    def test_a_rehearsal_from_before_an_upgrade_is_no_successor(self):
+        with Nodes(4) as nodes:
+            *production, old = form(nodes)
+            standby = nodes[3]
+            flags = standby.cluster_flags
+            rehearse(nodes, old, standby)
+            standby.wait_ready()
+            standby.kill()
+            os.rename(standby.data_dir, f"{nodes.directory}/rehearsal")
+            nodes.remove(old, stop=True)
+            standby.cluster_flags = flags
+            nodes.start([standby])
+            for node in production:
+                self.assertEqual(node.terminate(), 0)
+                os.remove(f"{node.data_dir}/member/history")  # release 0.5.0 records no addresses there
+                nodes.start([node])
+            time.sleep(PEERS_KNOWN_S)
+            standby.wipe()
+            os.rename(f"{nodes.directory}/rehearsal", standby.data_dir)
+            standby.start()
+            standby.wait_waiting("if the data is from a rehearsal")
+            time.sleep(PEERS_KNOWN_S)
+            nodes.ctl("put", "k", "new", via=production)
 
     def test_a_forced_rehearsal_does_not_start_in_a_static_members_place(self):
         with Nodes(4) as nodes:

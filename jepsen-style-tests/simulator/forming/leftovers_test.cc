@@ -172,6 +172,27 @@ TEST(LeftoversTest, TheIntactMemberKeepsItsWritesAndDisturbsNoRolledBackMajority
   RunSeeds(RollBackMajority, 1, 12);
 }
 
+TEST(LeftoversTest, AMemberThatMissedARemovalGoesByTheListOfItsPeer) {
+  FormingWorld world({.size = 5});
+  Form(world);
+  const conclavepb::ClusterHistory backup = world.machine(1).Backup();
+  world.machine(0).Kill();
+  const uint64_t retired = world.machine(4).Describe().member;
+  world.machine(4).Retire();
+  world.RunFor(Seconds(10));
+  world.RemoveMember(1, retired);
+  ASSERT_TRUE(world.RunUntil([&] { return !world.Voters().contains(retired); }));
+  for (const size_t index : {2, 3}) world.machine(index).Kill();
+  world.RunFor(Seconds(5));
+  world.Partition({4});
+  RestoreAlone(world, 4, backup);
+  world.HealLinks();
+  world.machine(0).Start();
+  world.RunFor(Seconds(10));
+  world.machine(2).Start();
+  AwaitServing(world, 0);
+}
+
 TEST(LeftoversFull, Rehearsals) { RunSeeds(LeaveRehearsal, 13, Scaled(400)); }
 TEST(LeftoversFull, Rollbacks) { RunSeeds(RollBackMajority, 13, Scaled(400)); }
 

@@ -63,6 +63,7 @@ struct Machine::Process : server::NodeObserver {
     machine->SetPeers();
   }
   void OnRemoved() override { machine->OnRemoved(); }
+  void OnContradicted() override { locator->Disqualify(server::DataMark::kContradicted); }
 
   Machine* const machine;
   MemberLane lane;

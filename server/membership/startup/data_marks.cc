@@ -10,7 +10,8 @@ namespace conclave::server {
 namespace {
 
 // By DataMark.
-constexpr std::array kMarkNames = {"rolled_back", "copy", "superseded", "contradicted"};
+constexpr std::array kMarkNames = {"rolled_back", "copy", "superseded", "contradicted",
+                                   "displaced"};
 
 std::string MarkPath(const ServerConfig& config, DataMark mark) {
   return config.data_dir + "/member/" + kMarkNames[static_cast<size_t>(mark)];

@@ -15,6 +15,7 @@ enum class DataMark : uint8_t {
   kCopy,          // another process has run as the same member
   kSuperseded,    // a restored or recovered cluster has replaced its own
   kContradicted,  // a rolled-back majority has replaced entries that it has committed
+  kDisplaced,     // it has moved to an address of another cluster; at its own address it may start
 };
 
 // Sets the mark durably. Returns the disk's error.

@@ -18,6 +18,8 @@ namespace {
 constexpr Duration kHistoryTick = Milliseconds(500);
 // The log of a member that has never had a leader is empty, or ends here after a restore.
 constexpr uint64_t kUnusedLogEnd = 1;
+// A successor can be founded right after a member has stopped, on a clock that is behind.
+constexpr int64_t kClockErrorMs = 5000;
 
 bool HasRun(const etcdserverpb::Member& member) { return !member.name().empty(); }
 
@@ -87,16 +89,31 @@ void HistoryGuard::NoteAddresses(const UrlsByMember& members, int64_t since_ms) 
   }
 }
 
-bool HistoryGuard::IsReplacedBy(const peerpb::JoinResponse& response,
+bool HistoryGuard::IsReplacedBy(const peerpb::JoinResponse& response, const std::string& url,
                                 const UrlsByMember& members) const {
-  MemberAddresses addresses;
+  std::vector<MemberAddress> addresses;
   for (const auto& [id, urls] : members) {
-    for (const std::string& url : urls) {
-      const auto since = since_ms_.find({id.value(), AddressHash(url)});
-      if (since != since_ms_.end()) addresses.emplace(since->first.second, since->second);
+    for (const std::string& listed : urls) {
+      const auto since = since_ms_.find({id.value(), AddressHash(listed)});
+      if (since != since_ms_.end())
+        addresses.push_back({id.value(), since->first.second, since->second});
     }
   }
-  return IsSuccessor(response, history_, addresses);
+  return IsSuccessor(response, url, history_, data_dir_.identity().members.front().id.value(),
+                     addresses);
+}
+
+// No copy has taken the place of a member that has answered since its founding. Nor has one
+// replaced a cluster that works, if the time of an address is unknown.
+void HistoryGuard::DateAddresses() {
+  const bool works = node_->may_serve() && node_->role().leader != raft::kNoNode;
+  for (auto& [key, since_ms] : since_ms_) {
+    if (since_ms == 0 && works) since_ms = node_->clock().WallMilliseconds();
+    const auto answered = answered_ms_.find(key.first);
+    if (answered != answered_ms_.end() && !peers_->ConnectedSince(raft::NodeId(key.first))) {
+      since_ms = std::max(since_ms, answered->second - kClockErrorMs);
+    }
+  }
 }
 
 peerpb::HistoryClaim HistoryGuard::ClaimFor(raft::NodeId peer) const {
@@ -169,6 +186,7 @@ void HistoryGuard::Update() {
     committed_ = history_.id() != 0 && stored.id() == history_.id();
   }
   ReadMembers();
+  DateAddresses();
   Save();
   const raft::Configuration& configuration = node_->core().configuration();
   const bool surveys = node_->leading() && history_.id() == 0;
@@ -211,6 +229,7 @@ void HistoryGuard::Ask(raft::NodeId peer) {
         awaiting_.erase(id);
         peerpb::HistoryResponse response;
         if (!bytes.ok() || !kv::ParseNested(*bytes, kv::kNestedMax, response)) return;
+        answered_ms_[id] = node_->clock().WallMilliseconds();
         if (response.history_id() == 0) awaiting_.insert(id);
         if (response.history_id() != history_.id() || response.index() <= kUnusedLogEnd) return;
         indexes_[id] = std::max(indexes_[id], response.index());
@@ -232,7 +251,6 @@ void HistoryGuard::ProposeNew() {
   ClusterHistory stored = kv::ReadClusterHistory(*storage_.engine);
   if (stored.cluster_id() == identity.cluster_id) return;
   if (!identity.managed && identity.members.size() == 1) stored.Clear();
-  // Without founding URLs, the first members count (IsSuccessor).
   Propose(NewHistory(stored, identity.cluster_id, new_id_, node_->clock().WallMilliseconds(),
                      identity.founding_urls));
 }

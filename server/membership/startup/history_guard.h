@@ -45,8 +45,9 @@ class HistoryGuard : private NodeObserver {
   const std::set<uint64_t>& foreign_peers() const { return foreign_; }
   // Records that the members have had these addresses since `since_ms`, unless it knows better.
   void NoteAddresses(const UrlsByMember& members, int64_t since_ms);
-  // Returns true if the responder has replaced the cluster of `members` (IsSuccessor).
-  bool IsReplacedBy(const peerpb::JoinResponse& response, const UrlsByMember& members) const;
+  // Returns true if the responder at `url` has replaced the cluster of `members` (IsSuccessor).
+  bool IsReplacedBy(const peerpb::JoinResponse& response, const std::string& url,
+                    const UrlsByMember& members) const;
   // Returns the claim for a hello to `peer`.
   peerpb::HistoryClaim ClaimFor(raft::NodeId peer) const;
   // Returns why the peer with this encoded claim may not connect, or else an empty string. Adopts
@@ -59,6 +60,7 @@ class HistoryGuard : private NodeObserver {
   void Tick();
   void Update();
   void ReadMembers();
+  void DateAddresses();
   void Ask(raft::NodeId peer);
   bool AllAwaitHistory() const;
   void ProposeNew();
@@ -75,6 +77,7 @@ class HistoryGuard : private NodeObserver {
   std::set<uint64_t> awaiting_;           // the peers that support histories, and have none
   std::set<uint64_t> foreign_;
   std::map<std::pair<uint64_t, uint64_t>, int64_t> since_ms_;  // by member and AddressHash
+  std::map<uint64_t, int64_t> answered_ms_;                    // when each peer last did
   std::string saved_;
   bool committed_ = false;  // the store has `history_`
   bool proposed_ = false;   // and the proposal has not failed

@@ -1,7 +1,6 @@
 #include "server/membership/startup/history_rules.h"
 
 #include <algorithm>
-#include <iterator>
 
 #include "base/hash64.h"
 #include "base/seeded_bug.h"
@@ -24,6 +23,27 @@ bool Excludes(const peerpb::HistoryClaim& one, const peerpb::HistoryClaim& other
   if (one.history().id() == 0) return false;
   if (other.history().id() != 0) return other.history().id() != one.history().id();
   return other.has_data() && !one.knows_peer();
+}
+
+// `called` is the address at which the history has responded.
+bool WasFoundedAt(const peerpb::JoinResponse& response, uint64_t called, uint64_t first_member,
+                  const MemberAddress& address) {
+  const auto& founded_at = response.history().founded_at();
+  const bool responds_there = address.hash == called && !response.process().moved();
+  // A node that is still where it was founded may know its address under another name.
+  if (!founded_at.empty()) {
+    return std::ranges::count(founded_at, address.hash) != 0 ||
+           (responds_there && response.process().founder());
+  }
+  // Static clusters and release e0efcbb0 record no addresses, so the first members count. After a
+  // recovery those are its source's, and only the survivor at its own address does.
+  const auto& firsts = response.cluster().initial_members();
+  if (!firsts.empty() && firsts[0].id() == first_member) {
+    return responds_there && address.member == response.member_id();
+  }
+  return std::ranges::any_of(firsts, [&address](const etcdserverpb::Member& first) {
+    return std::ranges::count(first.peerurls(), address.hash, AddressHash) != 0;
+  });
 }
 
 }  // namespace
@@ -55,21 +75,16 @@ bool IsLaterCopy(const ClusterHistory& other, const ClusterHistory& own) {
          (other.created_ms() > own.created_ms() && std::ranges::any_of(own.replaces(), is_common));
 }
 
-// A history of release e0efcbb0 counts as founded on the addresses of its first members.
-bool IsSuccessor(const peerpb::JoinResponse& response, const ClusterHistory& own,
-                 const MemberAddresses& members) {
-  const ClusterHistory& other = response.history();
-  std::vector<uint64_t> founded_at(other.founded_at().begin(), other.founded_at().end());
-  for (const etcdserverpb::Member& first : response.cluster().initial_members()) {
-    if (!other.founded_at().empty()) break;
-    std::ranges::transform(first.peerurls(), std::back_inserter(founded_at), AddressHash);
-  }
-  const auto had_member = [&](uint64_t address) {
-    return members.contains(address) &&
-           (members.at(address) <= other.created_ms() || SEEDED_BUG(kLaterAddressCounts));
+bool IsSuccessor(const peerpb::JoinResponse& response, std::string_view url,
+                 const ClusterHistory& own, uint64_t first_member,
+                 const std::vector<MemberAddress>& members) {
+  const auto was_taken = [&](const MemberAddress& address) {
+    return (address.since_ms <= response.history().created_ms() ||
+            SEEDED_BUG(kLaterAddressCounts)) &&
+           WasFoundedAt(response, AddressHash(url), first_member, address);
   };
-  return IsLaterCopy(other, own) &&
-         (std::ranges::any_of(founded_at, had_member) || SEEDED_BUG(kRehearsalReplaces));
+  return IsLaterCopy(response.history(), own) &&
+         (std::ranges::any_of(members, was_taken) || SEEDED_BUG(kRehearsalReplaces));
 }
 
 bool IsOfHistory(const peerpb::JoinResponse& response, const ClusterHistory& own) {

@@ -3,7 +3,6 @@
 #pragma once
 
 #include <cstdint>
-#include <map>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -15,8 +14,12 @@ namespace conclave::server {
 
 using conclavepb::ClusterHistory;
 
-// Since when a cluster has had a member at an address, in Unix milliseconds, by AddressHash.
-using MemberAddresses = std::map<uint64_t, int64_t>;
+// An address at which a cluster has had a member since `since_ms`, in Unix milliseconds.
+struct MemberAddress {
+  uint64_t member = 0;
+  uint64_t hash = 0;  // AddressHash
+  int64_t since_ms = 0;
+};
 
 // Returns a hash of the host and port of a peer URL.
 uint64_t AddressHash(std::string_view url);
@@ -29,10 +32,12 @@ ClusterHistory NewHistory(const ClusterHistory& predecessor, uint64_t cluster_id
 // predecessor. It may be a rehearsal.
 bool IsLaterCopy(const ClusterHistory& other, const ClusterHistory& own);
 
-// Returns true if the responder's history is a later copy that was founded on an address at which
-// `own` had a member at that time. Where the responder runs now is irrelevant.
-bool IsSuccessor(const peerpb::JoinResponse& response, const ClusterHistory& own,
-                 const MemberAddresses& members);
+// Returns true if the history that responds at `url` is a later copy of `own`, and was founded on
+// an address at which `own` had a member at that time. `first_member` is the first initial member
+// of `own`.
+bool IsSuccessor(const peerpb::JoinResponse& response, std::string_view url,
+                 const ClusterHistory& own, uint64_t first_member,
+                 const std::vector<MemberAddress>& members);
 
 // Returns true if the responder has the cluster ID of `own`, and no other history ID.
 bool IsOfHistory(const peerpb::JoinResponse& response, const ClusterHistory& own);

@@ -51,21 +51,36 @@ TEST(HistoryRulesTest, TheClusterIdStandsForAHistoryWithoutAnIdUnlessItWasKept) 
   EXPECT_FALSE(IsLaterCopy(forced, unnamed)) << "a new member of the forced cluster";
 }
 
-TEST(HistoryRulesTest, OnlyACopyThatWasFoundedAtAMembersAddressIsASuccessor) {
-  const MemberAddresses members = {{AddressHash("https://a:1"), 0},
-                                   {AddressHash("https://b:1"), 70}};
-  const auto succeeds = [&](const std::vector<std::string>& founded_at, const char* first_member) {
-    peerpb::JoinResponse response;
-    *response.mutable_history() = NewHistory(Founded(), 200, 2, 60, founded_at);
-    response.mutable_cluster()->add_initial_members()->add_peerurls(first_member);
-    return IsSuccessor(response, Founded(), members);
-  };
-  EXPECT_TRUE(succeeds({"http://c:1", "http://a:1"}, "http://c:1"));
-  EXPECT_FALSE(succeeds({"http://c:1"}, "http://a:1")) << "a clone has its source's first members";
-  EXPECT_FALSE(succeeds({"http://b:1"}, "http://b:1")) << "the member came there later";
-  // Release e0efcbb0 records no addresses.
-  EXPECT_TRUE(succeeds({}, "http://a:1"));
-  EXPECT_FALSE(succeeds({}, "http://c:1"));
+// A copy from the time 60 responds at member 1's address a. Member 2 came to b later.
+class SuccessorTest : public testing::Test {
+ protected:
+  bool Succeeds(const std::vector<std::string>& founded_at) {
+    *response_.mutable_history() = NewHistory(Founded(), 200, 2, 60, founded_at);
+    return IsSuccessor(response_, "http://a:1", Founded(), /*first_member=*/1,
+                       {{1, AddressHash("https://a:1"), 0}, {2, AddressHash("https://b:1"), 70}});
+  }
+  peerpb::JoinResponse response_;
+  etcdserverpb::Member& first_ = *response_.mutable_cluster()->add_initial_members();
+};
+
+TEST_F(SuccessorTest, OnlyACopyThatWasFoundedAtAMembersAddressIsOne) {
+  EXPECT_TRUE(Succeeds({"http://c:1", "http://a:1"}));
+  EXPECT_FALSE(Succeeds({"http://c:1"}));
+  EXPECT_FALSE(Succeeds({"http://b:1"}));
+  response_.mutable_process()->set_founder(true);
+  EXPECT_TRUE(Succeeds({"http://10.0.0.1:1"})) << "it is still there, and a is its name";
+}
+
+TEST_F(SuccessorTest, WithoutFoundingAddressesTheFirstMembersOrTheSurvivorCount) {
+  first_.add_peerurls("http://c:1");
+  EXPECT_FALSE(Succeeds({}));
+  first_.set_peerurls(0, "http://a:1");
+  EXPECT_TRUE(Succeeds({}));
+  first_.set_id(1);  // recovered
+  response_.set_member_id(2);
+  EXPECT_FALSE(Succeeds({}));
+  response_.set_member_id(1);
+  EXPECT_TRUE(Succeeds({}));
 }
 
 TEST(HistoryRulesTest, DataWithoutAnIdJoinsOnlyAHistoryInWhichItHasRun) {

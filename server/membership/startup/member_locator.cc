@@ -89,6 +89,7 @@ MemberLocator::MemberLocator(const Parts& parts)
   if (uses_join() && !copy && may_be_rehearsal && !SEEDED_BUG(kClaimedAddressUsed) &&
       stored_.configuration.voters == std::vector{identity_.member_id}) {
     listen_until_ = parts_.executor->Now() + Wait(kListenFirst);
+    if (process_.moved() && has_mark(DataMark::kDisplaced)) YieldAddress(/*cluster_id=*/UINT64_MAX);
   }
   if (!may_start()) StartRound();
   timer_ = parts_.executor->RunAt(parts_.executor->Now() + kLocatorTick, [this] { Tick(); });
@@ -255,7 +256,9 @@ absl::StatusOr<std::string> MemberLocator::Answer(std::string_view bytes) {
   response.set_member_id(identity_.member_id.value());
   for (const std::string& url : own_urls_) response.add_peer_urls(url);
   for (const InitialMember& first : identity_.members) {
-    response.mutable_cluster()->add_initial_members()->add_peerurls(first.peer_urls.front());
+    etcdserverpb::Member& member = *response.mutable_cluster()->add_initial_members();
+    member.set_id(first.id.value());
+    member.add_peerurls(first.peer_urls.front());
   }
   // A leader's call claims this address, unless its cluster is itself a copy of this one.
   const MemberProcess& caller = request.process();
@@ -270,6 +273,12 @@ absl::StatusOr<std::string> MemberLocator::Answer(std::string_view bytes) {
 // A node that has moved waits for the operator, even if the other cluster releases the address.
 void MemberLocator::YieldAddress(uint64_t cluster_id) {
   if (!IsListening()) return;
+  if (process_.moved() && process_.claimed_by() == 0) {
+    // After an error, the next start only has to listen again.
+    SetDataMark(*parts_.storage->file_system, *parts_.config, identity_.cluster_id,
+                DataMark::kDisplaced)
+        .IgnoreError();
+  }
   process_.set_claimed_by(cluster_id);
   listen_until_ = process_.moved() ? kNever : parts_.executor->Now() + Wait(kCallValidFor);
 }
@@ -336,7 +345,7 @@ void MemberLocator::Tick() {
   if (node_ != nullptr) history_.NoteAddresses(Listed(), node_->clock().WallMilliseconds());
   if (process_.state() == MemberProcess::STARTING && process_.claimed_by() == 0) {
     may_start_ |=
-        !process_.moved() && round_.successor == 0 && ticks_ * kLocatorTick >= Wait(kStartWaitMax);
+        !process_.moved() && !round_.successor && ticks_ * kLocatorTick >= Wait(kStartWaitMax);
     return;
   }
   if (HasLeader() && (process_.moved() || !moves_.empty())) {
@@ -386,7 +395,7 @@ void MemberLocator::OnWatched(const std::string& url,
     const bool is_own = IsOfHistory(response, history_.history());
     if (!runs || !is_own) watched.next_call = {};
     watched.occupied |= runs && !is_own && !response.process().stranded();
-    if (node_->may_serve() && history_.IsReplacedBy(response, Listed())) {
+    if (node_->may_serve() && history_.IsReplacedBy(response, url, Listed())) {
       Disqualify(DataMark::kSuperseded);
     }
   }
@@ -413,7 +422,8 @@ void MemberLocator::StartRound() {
   round_wanted_ = false;
   ticks_ = 0;
   peerpb::JoinRequest request = OwnRequest();
-  for (const auto& entry : urls) {
+  for (auto& entry : urls) {
+    entry.second.url = entry.first;
     request.set_through_join(entry.second.join || identified_);
     parts_.transport->Ask(entry.first, request.SerializeAsString(),
                           [this, alive = alive_, asked = entry.second](const auto& replies) {
@@ -433,7 +443,8 @@ void MemberLocator::OnReply(const JoinTransport::Reply& reply, const Asked& aske
     return;
   }
   const MemberProcess other = response.process();
-  if (history_.IsReplacedBy(response, Listed())) round_.successor = other.cluster_id();
+  if (history_.IsReplacedBy(response, asked.url, Listed()))
+    round_.successor = {response, asked.url};
   if (!IsOfHistory(response, history_.history())) {
     const bool newest =
         !round_.other_cluster || other.revision() > round_.other_cluster->revision();
@@ -457,7 +468,7 @@ void MemberLocator::OnReply(const JoinTransport::Reply& reply, const Asked& aske
   if (uses_join()) LearnMoves(response, from_join);
   if (runs && process_.state() == MemberProcess::STARTING && !process_.moved()) {
     const bool moved_away = uses_join() && ShowsMovedAway(own, response);
-    may_start_ = !moved_away && round_.successor == 0;
+    may_start_ = !moved_away && !round_.successor;
     if (moved_away) process_.set_state(MemberProcess::WAITING);
   }
   round_.responses.push_back(std::move(response));
@@ -473,11 +484,24 @@ void MemberLocator::LearnMoves(const peerpb::JoinResponse& response, bool from_j
   }
 }
 
-// A member that can get the current list from a leader catches up before it stops for a successor.
+// This member's list may be old, and have a former member's address. So it catches up first if it
+// can reach a leader, and otherwise goes by the list of a peer with a longer log.
+bool MemberLocator::ConfirmsSuccessor() const {
+  UrlsByMember members = Listed();
+  for (const peerpb::JoinResponse& peer : round_.responses) {
+    if (peer.process().has_leader()) return false;
+    const auto& listed = peer.cluster().members();
+    if (listed.empty() || peer.process().last_index() <= OwnRequest().process().last_index())
+      continue;
+    std::erase_if(members, [&listed](const auto& member) {
+      return std::ranges::count(listed, member.first.value(), &etcdserverpb::Member::id) == 0;
+    });
+  }
+  return history_.IsReplacedBy(round_.successor->first, round_.successor->second, members);
+}
+
 void MemberLocator::FinishRound() {
-  const auto has_leader = [](const auto& response) { return response.process().has_leader(); };
-  if (round_.successor != 0 && !process_.replica() && !HasLeader() &&
-      std::ranges::none_of(round_.responses, has_leader)) {
+  if (round_.successor && !process_.replica() && !HasLeader() && ConfirmsSuccessor()) {
     Disqualify(DataMark::kSuperseded);
   }
   if (process_.state() == MemberProcess::COPY) return;
@@ -500,7 +524,10 @@ void MemberLocator::ConsiderOtherCluster() {
       !std::ranges::all_of(round_.responses, is_replica)) {
     return;
   }
-  if (round_.successor == round_.other_cluster->cluster_id()) return events_.orphaned();
+  if (round_.successor &&
+      round_.successor->first.cluster().cluster_id() == round_.other_cluster->cluster_id()) {
+    return events_.orphaned();
+  }
   const int64_t revision = round_.other_cluster->revision();
   const bool began_empty = revision != 0 && revision < kv::kRestoreRevisionStep &&
                            !SEEDED_BUG(kReplicaJoinsEmptyCluster);
@@ -525,7 +552,7 @@ void MemberLocator::OnRemovedByPeer() {
     for (const JoinTransport::Reply& reply : replies) {
       peerpb::JoinResponse response;
       if (*alive && response.ParseFromString(reply.response.value_or("")) &&
-          history_.IsReplacedBy(response, Listed())) {
+          history_.IsReplacedBy(response, reply.address, Listed())) {
         Disqualify(DataMark::kSuperseded);
       }
     }

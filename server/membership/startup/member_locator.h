@@ -95,6 +95,8 @@ class MemberLocator {
                    const std::string& claim, CallerCheck::Done done);
   // Call it when a peer reports this member's removal, which --force-new-cluster may have caused.
   void OnRemovedByPeer();
+  // Stops this member for good. Blocks to set the mark.
+  void Disqualify(DataMark mark);
 
  private:
   // An accepted address that is not in the member list yet.
@@ -110,10 +112,12 @@ class MemberLocator {
     bool voters_incomplete = false;                    // likewise, the address of a listed voter
     // A member of another cluster that has a leader, and responded at an address of --join.
     std::optional<peerpb::MemberProcess> other_cluster = {};
-    uint64_t successor = 0;  // the ID of a cluster that has replaced this one
+    // The response of a cluster that has replaced this one, and the URL that was called.
+    std::optional<std::pair<peerpb::JoinResponse, std::string>> successor = {};
   };
   // What an address is to this member.
   struct Asked {
+    std::string url;
     bool join = false;
     bool voter = false;
   };
@@ -144,8 +148,8 @@ class MemberLocator {
   void OnReply(const JoinTransport::Reply& reply, const Asked& asked);
   void LearnMoves(const peerpb::JoinResponse& response, bool from_join);
   void FinishRound();
+  bool ConfirmsSuccessor() const;
   void ConsiderOtherCluster();
-  void Disqualify(DataMark mark);
 
   const Parts parts_;
   const Identity& identity_;

@@ -83,10 +83,10 @@ std::string ReasonToWait(const peerpb::JoinRequest& request) {
   }
   if (process.claimed_by() != 0) {
     return fmt::format(
-        "this node has the data of cluster {}, but its address or its --join belongs to cluster "
-        "{}; if the data is from a rehearsal, move it away and restart this node; otherwise give "
-        "each cluster its own addresses and --join",
-        HexId(process.cluster_id()), HexId(process.claimed_by()));
+        "this node has the data of cluster {}, but its address or its --join belongs to another "
+        "cluster; if the data is from a rehearsal, move it away and restart this node; otherwise "
+        "give each cluster its own addresses and --join, and delete any file member/displaced",
+        HexId(process.cluster_id()));
   }
   if (process.stranded()) {
     return fmt::format(
