@@ -16,6 +16,7 @@
 #include "kvstore/engine/leveldb_home.h"
 #include "raft/wal/reserve.h"
 #include "server/config/join_flags.h"
+#include "server/config/same_urls.h"
 #include "server/membership/startup/history_guard.h"
 #include "server/membership/startup/new_cluster.h"
 #include "server/offline_log.h"
@@ -152,7 +153,7 @@ absl::Status BeginNewHistory(uint64_t cluster_id, const PeerUrls& urls, uint64_t
   const ClusterHistory old = LoadHistory(*storage.data_dir, storage.member).history();
   return BeginHistory(*storage.member.file_system, *storage.data_dir,
                       NewHistory(old, cluster_id, Random(seed).Stream("history").Next(),
-                                 PosixClock().WallMilliseconds(), urls));
+                                 PosixClock().WallMilliseconds(), WithOtherSpellings(urls)));
 }
 
 // With an unchanged cluster ID, members that run with --join would learn that they were removed,
@@ -247,8 +248,7 @@ absl::Status CheckNotForcedElsewhere(const ServerConfig& config, const Storage& 
   return absl::FailedPreconditionError(fmt::format(
       "--data-dir: {} holds a cluster of one member, which --force-new-cluster has made at another "
       "address, but --initial-cluster describes a larger cluster; if that was a rehearsal, empty "
-      "the "
-      "directory; if the member has moved, start it without --initial-cluster",
+      "the directory; if the member has moved, start it without --initial-cluster",
       config.data_dir));
 }
 

@@ -43,6 +43,21 @@ std::vector<std::string> AskSystem(const std::string& name) {
   return addresses;
 }
 
+// Returns the name of an IP address, with and without its domain, or nothing if it has none.
+std::vector<std::string> NamesOf(const std::string& address) {
+  addrinfo hints = {};
+  hints.ai_flags = AI_NUMERICHOST;
+  addrinfo* found = nullptr;
+  if (::getaddrinfo(address.c_str(), nullptr, &hints, &found) != 0) return {};
+  char text[NI_MAXHOST];
+  const int error =
+      ::getnameinfo(found->ai_addr, found->ai_addrlen, text, sizeof(text), nullptr, 0, NI_NAMEREQD);
+  ::freeaddrinfo(found);
+  if (error != 0) return {};
+  const std::string name = text;
+  return {name, name.substr(0, name.find('.'))};
+}
+
 // A URL in the form in which equal ones have equal texts, but for names.
 struct Place {
   std::string text;
@@ -119,6 +134,22 @@ bool SameUrls(const std::vector<std::string>& a, const std::vector<std::string>&
   Match(left, right, [](const Place& x, const Place& y) { return x.text == y.text; });
   Match(left, right, [&](const Place& x, const Place& y) { return IsSamePlace(x, y, names); });
   return left.empty();
+}
+
+std::vector<std::string> WithOtherSpellings(std::vector<std::string> urls) {
+  const auto add = [&urls](Url url, const std::string& host) {
+    url.host = host;
+    if (std::ranges::count(urls, url.ToString()) == 0) urls.push_back(url.ToString());
+  };
+  for (const std::string& text : std::vector(urls)) {
+    const absl::StatusOr<Url> url = ParseUrl(text);
+    if (!url.ok() || url->IsUnix()) continue;
+    for (const std::string& address : AskSystem(url->host)) {
+      add(*url, address);
+      for (const std::string& name : NamesOf(address)) add(*url, name);
+    }
+  }
+  return urls;
 }
 
 }  // namespace conclave::server

@@ -37,4 +37,8 @@ class HostNames {
 bool SameUrls(const std::vector<std::string>& a, const std::vector<std::string>& b,
               HostNames& names);
 
+// Returns `urls`, followed by the same places under their IP addresses and under the names that the
+// name service has for those now. Blocks.
+std::vector<std::string> WithOtherSpellings(std::vector<std::string> urls);
+
 }  // namespace conclave::server

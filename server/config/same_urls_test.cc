@@ -54,5 +54,14 @@ TEST_F(SameUrlsTest, TheSystemKnowsItsOwnName) {
   EXPECT_FALSE(system.AddressesOf("localhost").empty());
 }
 
+TEST(OtherSpellingsTest, AnAddressGetsItsNameAndANameItsAddress) {
+  const auto has = [](const char* given, const char* other) {
+    const std::vector<std::string> urls = WithOtherSpellings({given, "unix://socket"});
+    return urls.front() == given && std::ranges::count(urls, other) == 1;
+  };
+  EXPECT_TRUE(has("https://127.0.0.1:7", "https://localhost:7"));
+  EXPECT_TRUE(has("https://localhost:7", "https://127.0.0.1:7"));
+}
+
 }  // namespace
 }  // namespace conclave::server

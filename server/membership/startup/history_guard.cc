@@ -18,8 +18,6 @@ namespace {
 constexpr Duration kHistoryTick = Milliseconds(500);
 // The log of a member that has never had a leader is empty, or ends here after a restore.
 constexpr uint64_t kUnusedLogEnd = 1;
-// A successor can be founded right after a member has stopped, on a clock that is behind.
-constexpr int64_t kClockErrorMs = 5000;
 
 bool HasRun(const etcdserverpb::Member& member) { return !member.name().empty(); }
 
@@ -103,16 +101,12 @@ bool HistoryGuard::IsReplacedBy(const peerpb::JoinResponse& response, const std:
                      addresses);
 }
 
-// No copy has taken the place of a member that has answered since its founding. Nor has one
-// replaced a cluster that works, if the time of an address is unknown.
+// No earlier copy has taken the place of a member that runs.
 void HistoryGuard::DateAddresses() {
-  const bool works = node_->may_serve() && node_->role().leader != raft::kNoNode;
   for (auto& [key, since_ms] : since_ms_) {
-    if (since_ms == 0 && works) since_ms = node_->clock().WallMilliseconds();
-    const auto answered = answered_ms_.find(key.first);
-    if (answered != answered_ms_.end() && !peers_->ConnectedSince(raft::NodeId(key.first))) {
-      since_ms = std::max(since_ms, answered->second - kClockErrorMs);
-    }
+    const raft::NodeId member(key.first);
+    if (since_ms != 0 || (member != node_->id() && !peers_->ConnectedSince(member))) continue;
+    since_ms = node_->clock().WallMilliseconds();
   }
 }
 
@@ -229,7 +223,6 @@ void HistoryGuard::Ask(raft::NodeId peer) {
         awaiting_.erase(id);
         peerpb::HistoryResponse response;
         if (!bytes.ok() || !kv::ParseNested(*bytes, kv::kNestedMax, response)) return;
-        answered_ms_[id] = node_->clock().WallMilliseconds();
         if (response.history_id() == 0) awaiting_.insert(id);
         if (response.history_id() != history_.id() || response.index() <= kUnusedLogEnd) return;
         indexes_[id] = std::max(indexes_[id], response.index());

@@ -77,7 +77,6 @@ class HistoryGuard : private NodeObserver {
   std::set<uint64_t> awaiting_;           // the peers that support histories, and have none
   std::set<uint64_t> foreign_;
   std::map<std::pair<uint64_t, uint64_t>, int64_t> since_ms_;  // by member and AddressHash
-  std::map<uint64_t, int64_t> answered_ms_;                    // when each peer last did
   std::string saved_;
   bool committed_ = false;  // the store has `history_`
   bool proposed_ = false;   // and the proposal has not failed

@@ -29,17 +29,13 @@ bool Excludes(const peerpb::HistoryClaim& one, const peerpb::HistoryClaim& other
 bool WasFoundedAt(const peerpb::JoinResponse& response, uint64_t called, uint64_t first_member,
                   const MemberAddress& address) {
   const auto& founded_at = response.history().founded_at();
-  const bool responds_there = address.hash == called && !response.process().moved();
-  // A node that is still where it was founded may know its address under another name.
-  if (!founded_at.empty()) {
-    return std::ranges::count(founded_at, address.hash) != 0 ||
-           (responds_there && response.process().founder());
-  }
+  if (!founded_at.empty()) return std::ranges::count(founded_at, address.hash) != 0;
   // Static clusters and release e0efcbb0 record no addresses, so the first members count. After a
   // recovery those are its source's, and only the survivor at its own address does.
   const auto& firsts = response.cluster().initial_members();
   if (!firsts.empty() && firsts[0].id() == first_member) {
-    return responds_there && address.member == response.member_id();
+    return address.member == response.member_id() && address.hash == called &&
+           !response.process().moved();
   }
   return std::ranges::any_of(firsts, [&address](const etcdserverpb::Member& first) {
     return std::ranges::count(first.peerurls(), address.hash, AddressHash) != 0;

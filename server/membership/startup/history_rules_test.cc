@@ -68,7 +68,7 @@ TEST_F(SuccessorTest, OnlyACopyThatWasFoundedAtAMembersAddressIsOne) {
   EXPECT_FALSE(Succeeds({"http://c:1"}));
   EXPECT_FALSE(Succeeds({"http://b:1"}));
   response_.mutable_process()->set_founder(true);
-  EXPECT_TRUE(Succeeds({"http://10.0.0.1:1"})) << "it is still there, and a is its name";
+  EXPECT_FALSE(Succeeds({"http://c:1"})) << "it is still at c, and a now leads there";
 }
 
 TEST_F(SuccessorTest, WithoutFoundingAddressesTheFirstMembersOrTheSurvivorCount) {

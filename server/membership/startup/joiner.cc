@@ -287,8 +287,7 @@ std::string Joiner::ReasonOfCluster() const {
         "cluster {0} has dialled an address of --join, but --join leads to none of its members; to "
         "join it, add {1} to --join; to create a separate cluster, run conclavectl member remove "
         "there for a member that had the address, remove it from that cluster's --join, and "
-        "restart "
-        "the node that has it now",
+        "restart the node that has it now",
         cluster, best->address);
   }
   return fmt::format("cluster {}: {}", cluster,

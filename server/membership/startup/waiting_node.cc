@@ -14,6 +14,7 @@
 #include "server/backup/restore/bootstrap_from.h"
 #include "server/bootstrap/data_dir.h"
 #include "server/config/join_flags.h"
+#include "server/config/same_urls.h"
 #include "server/config/validate.h"
 #include "server/http2/listen_urls.h"
 #include "server/http2/server.h"
@@ -181,6 +182,7 @@ absl::StatusOr<Identity> WaitForCluster(const ServerConfig& config, FileSystem& 
         "--bootstrap-from: ignored on this node, because --join leads to a cluster");
   }
   if (!identity->joined() && !config.bootstrap_from.empty()) {
+    identity->founding_urls = WithOtherSpellings(identity->founding_urls);
     status = BootstrapFrom(config, *identity, fs, loop, options.stop_wanted);
     if (!status.ok()) return status;
   }
