@@ -9,43 +9,15 @@ import shutil
 import time
 import unittest
 
-from cluster import HANG_LIMIT_S, wait_until
+from cluster import HANG_LIMIT_S
 from cluster.production import join_flags
+
 from e2e.support.ctl import Started
+from e2e.support.histories import PEERS_KNOWN_S, expect_exit, form, form_static, kill_all, make_alone
 from e2e.support.joining import Nodes
 from e2e.support.settings import CTL
 
 STOPPED = "has stopped serving and keeps its data"
-PEERS_KNOWN_S = 2  # members ask each other for the end of their logs twice a second
-
-
-def form(nodes):
-    voters = nodes.form()
-    nodes.ctl("put", "k", "old")
-    for node in voters:
-        nodes.ctl("get", "k", via=[node])
-    time.sleep(PEERS_KNOWN_S)
-    return voters
-
-
-def form_static(nodes):
-    for node in nodes:
-        node.cluster_flags = ["--initial-cluster=" + ",".join(f"{each.name}={each.peer_url}" for each in nodes)]
-    return form(nodes)
-
-
-def kill_all(nodes):
-    for node in nodes:
-        node.kill()
-
-
-def make_alone(node):
-    node.cluster_flags = [*join_flags([node]), "--join-insecure"]
-
-
-def expect_exit(node, text):
-    wait_until(lambda: not node.is_running(), HANG_LIMIT_S, f"{node.name} to exit")
-    assert text in node.log(), node.log()
 
 
 class StaticTest(unittest.TestCase):

@@ -9,7 +9,8 @@ import time
 import unittest
 
 from cluster.production import join_flags
-from e2e.forming.history_test import PEERS_KNOWN_S, expect_exit, form, form_static, kill_all, make_alone
+
+from e2e.support.histories import PEERS_KNOWN_S, expect_exit, form, form_static, kill_all, make_alone
 from e2e.support.joining import Nodes
 
 

@@ -11,6 +11,8 @@ from e2e import SKIPPED
 
 FOLDER_VARIABLE = "E2E_SANDBOX"
 UNSHARE = ("unshare", "--net", "--mount", "--pid", "--fork", "--mount-proc", "--kill-child")
+OWN_MOUNTS_VARIABLE = "CONCLAVE_TEST_HAS_OWN_MOUNTS"
+UNSHARE_MOUNTS = ("unshare", "--user", "--map-root-user", "--mount")
 BRIDGE = "machines"
 GATEWAY = "10.244.0.1"
 
@@ -59,3 +61,15 @@ def _create_network(folder: pathlib.Path) -> None:
         "-",
         input=f"link set lo up\nlink add {BRIDGE} address 02:00:00:00:00:01 type bridge\naddress add {GATEWAY}/16 dev {BRIDGE}\nlink set {BRIDGE} up\n",
     )
+
+
+def run_with_own_mounts(test: str, module: str, body: Callable[[], None]) -> int:
+    """Starts `main` of `module` again in a mount namespace, where this call runs `body`. Returns the exit status."""
+    if OWN_MOUNTS_VARIABLE in os.environ:
+        body()
+        return 0
+    if subprocess.run([*UNSHARE_MOUNTS, "true"], check=False).returncode != 0:
+        print(f"SKIPPED: {test}: this machine does not allow namespaces")
+        return SKIPPED
+    environment = os.environ | {OWN_MOUNTS_VARIABLE: "1", "PYTHONPATH": os.pathsep.join(sys.path)}
+    return subprocess.run([*UNSHARE_MOUNTS, sys.executable, "-c", f"from {module} import main; main()"], env=environment, check=False).returncode

@@ -2,17 +2,14 @@
 
 import os
 import subprocess
-import sys
 from pathlib import Path
 
 from cluster import HANG_LIMIT_S, Binary, Cluster, wait_until
-from e2e import SKIPPED
+
 from e2e.support import rpc
 from e2e.support.backup_agent import Agent, backup, timelines
+from e2e.support.sandbox import run_with_own_mounts
 from e2e.support.settings import SERVER
-
-ISOLATED = ["unshare", "--user", "--map-root-user", "--mount"]
-INSIDE = "CONCLAVE_TEST_HAS_OWN_MOUNTS"
 
 
 def mount(volume: str) -> None:
@@ -47,13 +44,7 @@ def exercise(cluster: Cluster, store: rpc.Connection, volume: str) -> None:
         expect_keys(2)
 
 
-def main() -> int:
-    if INSIDE not in os.environ:
-        if subprocess.run([*ISOLATED, "true"], check=False).returncode != 0:
-            print("SKIPPED: backup_volume: this machine does not allow namespaces")
-            return SKIPPED
-        environment = os.environ | {INSIDE: "1", "PYTHONPATH": os.pathsep.join(sys.path)}
-        return subprocess.run([*ISOLATED, sys.executable, "-c", f"from {__name__} import main; main()"], env=environment, check=False).returncode
+def mount_and_exercise() -> None:
     with Cluster(Binary.of(SERVER)) as cluster, rpc.Connection(cluster.endpoints[0]) as store:
         volume = f"{cluster.directory}/volume"
         os.mkdir(volume)
@@ -62,4 +53,7 @@ def main() -> int:
             exercise(cluster, store, volume)
         finally:
             subprocess.run(["umount", "--lazy", volume], check=False)
-    return 0
+
+
+def main() -> int:
+    return run_with_own_mounts("backup_volume", __name__, mount_and_exercise)

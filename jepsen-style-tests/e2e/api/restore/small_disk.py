@@ -4,13 +4,11 @@ import os
 import re
 import shutil
 import subprocess
-import sys
 
-from e2e import SKIPPED
-from e2e.api.backup.volume import INSIDE, ISOLATED
 from e2e.support import rpc
 from e2e.support.backup_agent import Agent
 from e2e.support.joining import Node, Nodes
+from e2e.support.sandbox import run_with_own_mounts
 
 DATA_MIB = 24
 
@@ -52,13 +50,7 @@ def exercise(nodes: Nodes, source: str) -> None:
     print(f"ok: {os.path.basename(source)} needs up to {sizes[0]} MiB", flush=True)
 
 
-def main() -> int:
-    if INSIDE not in os.environ:
-        if subprocess.run([*ISOLATED, "true"], check=False).returncode != 0:
-            print("SKIPPED: restore_small_disk: this machine does not allow namespaces")
-            return SKIPPED
-        environment = os.environ | {INSIDE: "1", "PYTHONPATH": os.pathsep.join(sys.path)}
-        return subprocess.run([*ISOLATED, sys.executable, "-c", f"from {__name__} import main; main()"], env=environment, check=False).returncode
+def mount_and_exercise() -> None:
     with Nodes(1, size=1) as nodes:
         sources = make_sources(nodes)
         os.mkdir(nodes[0].data_dir)
@@ -68,4 +60,7 @@ def main() -> int:
                 exercise(nodes, source)
         finally:
             subprocess.run(["umount", "--lazy", nodes[0].data_dir], check=False)
-    return 0
+
+
+def main() -> int:
+    return run_with_own_mounts("restore_small_disk", __name__, mount_and_exercise)
