@@ -96,6 +96,20 @@ class FakeSource : public PeerCalls {
   std::unique_ptr<kv::SnapshotReader> reader_;
 };
 
+// The store of the member that fetches. It has no write that a snapshot could lack.
+struct EmptyStore {
+  StoreMachine::Parts PartsWith(kv::EngineHome* home, StoreMachine::Installed installed = {}) {
+    return {.engine = &engine,
+            .store = store.get(),
+            .home = home,
+            .installed = std::move(installed),
+            .is_quarantined = [] { return false; }};
+  }
+
+  std::shared_ptr<kv::Engine> engine = std::make_shared<kv::MemoryEngine>();
+  std::unique_ptr<kv::Store> store = *kv::Store::Open(engine.get(), {}, {});
+};
+
 class SnapshotFetcherTest : public ::testing::Test {
  protected:
   SnapshotFetcherTest() {
@@ -123,11 +137,11 @@ class SnapshotFetcherTest : public ::testing::Test {
   FakeSource source_{&lane_};
   std::unique_ptr<kv::Engine> live_;
   std::unique_ptr<kv::Engine> opened_;
-  StoreMachine machine_{
-      {.home = home_.get(),
-       .installed = [this](const raft::LogStart&, std::unique_ptr<kv::Engine> engine) {
-         opened_ = std::move(engine);
-       }}};
+  EmptyStore own_;
+  StoreMachine machine_{own_.PartsWith(
+      home_.get(), [this](const raft::LogStart&, std::unique_ptr<kv::Engine> engine) {
+        opened_ = std::move(engine);
+      })};
   std::vector<raft::LogStart> fetched_;
   std::unique_ptr<SnapshotFetcher> fetcher_ = std::make_unique<SnapshotFetcher>(
       SnapshotFetcherOptions{.member = kSelf}, &lane_, &lane_, &source_, &machine_,
@@ -403,7 +417,8 @@ class SnapshotFetcherFullDiskTest : public ::testing::Test {
   std::unique_ptr<kv::Engine> live_ = *home_->Open();
   ManualExecutor lane_;
   FakeSource source_{&lane_, /*value_bytes=*/20'000};
-  StoreMachine machine_{{.home = home_.get()}};
+  EmptyStore own_;
+  StoreMachine machine_{own_.PartsWith(home_.get())};
   std::vector<std::string> lines_;
   int fetched_ = 0;
   SnapshotFetcher fetcher_{{.member = kSelf},
