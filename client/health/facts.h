@@ -37,6 +37,7 @@ struct Alarm {
   uint64_t member = 0;
   bool is_automatic = false;  // the cluster raised it, and clears it when the cause is gone
   bool is_disk_full = false;
+  bool is_contradicted = false;  // the member has committed entries that the leader lacks
 };
 
 struct WaitingNode {

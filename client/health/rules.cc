@@ -172,7 +172,10 @@ Check CheckAlarms(const Cluster& cluster) {
     } else if (alarm.is_automatic && !name.empty()) {
       AddFinding(check, kFault, name,
                  fmt::format("{} has the alarm CORRUPT, and is quarantined.", name),
-                 "It repairs itself from the leader. If the alarm stays, read its log.");
+                 alarm.is_contradicted
+                     ? "It is not repaired, because it has writes that the cluster has lost. "
+                       "Follow the remedy of the check `history`."
+                     : "It repairs itself from the leader. If the alarm stays, read its log.");
     } else {
       AddFinding(check, kOutage, name,
                  "The alarm CORRUPT is raised, so the cluster rejects writes.",

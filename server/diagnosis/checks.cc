@@ -101,10 +101,12 @@ health::Cluster HealthFactsOf(const ClusterFacts& facts, const conclavepb::Roste
   for (const AlarmFacts& alarm : facts.alarms) {
     using enum health::Alarm::Type;
     const MemberFacts& member = MemberWithId(facts, alarm.member);
-    cluster.alarms.push_back({.type = alarm.type == etcdserverpb::NOSPACE ? kNoSpace : kCorrupt,
-                              .member = alarm.member,
-                              .is_automatic = alarm.is_automatic,
-                              .is_disk_full = member.vitals && member.vitals->low_disk_space()});
+    cluster.alarms.push_back(
+        {.type = alarm.type == etcdserverpb::NOSPACE ? kNoSpace : kCorrupt,
+         .member = alarm.member,
+         .is_automatic = alarm.is_automatic,
+         .is_disk_full = member.vitals && member.vitals->low_disk_space(),
+         .is_contradicted = ContradictedMembers(facts).contains(alarm.member)});
   }
   for (const conclavepb::WaitingNode& node : roster.waiting()) {
     using enum health::WaitingNode::State;

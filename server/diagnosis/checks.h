@@ -2,6 +2,8 @@
 // are pure functions of the facts that server/api/maintenance/diagnosis_service.h collects.
 #pragma once
 
+#include <cstdint>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -41,6 +43,9 @@ Check RolloutCheck(const ClusterFacts& facts);
 
 // Returns the spares that the members have reported, without vitals. Returns none without TLS.
 std::vector<SpareFacts> SparesToAsk(const ClusterFacts& facts);
+
+// Returns the IDs of the members that have committed other entries than a member that answered.
+std::set<uint64_t> ContradictedMembers(const ClusterFacts& facts);
 
 // Reports members and kept copies that have the data of another history.
 Check HistoryCheck(const ClusterFacts& facts);

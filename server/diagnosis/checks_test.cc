@@ -254,6 +254,16 @@ TEST(DiagnosisTest, AQuarantinedMemberIsAWarningAndAManualAlarmIsCritical) {
   EXPECT_EQ(CheckOf(facts, "alarms").result(), Reported::CRITICAL);
 }
 
+TEST(DiagnosisTest, RepairIsPromisedOnlyForAMemberThatTheLeaderDoesNotContradict) {
+  ClusterFacts facts = Healthy(3);
+  facts.alarms = {{.type = etcdserverpb::CORRUPT, .member = 2, .is_automatic = true}};
+  facts.members[0].vitals->add_contradicted_members(3);
+  EXPECT_THAT(CheckOf(facts, "alarms").findings(0).remedy(), HasSubstr("repairs itself"));
+  facts.members[0].vitals->add_contradicted_members(2);
+  EXPECT_THAT(CheckOf(facts, "alarms").findings(0).remedy(), HasSubstr("is not repaired"));
+  EXPECT_EQ(CheckOf(facts, "history").result(), Reported::CRITICAL);
+}
+
 TEST(DiagnosisTest, ALostQuorumIsNotMistakenForAClusterThatIsForming) {
   ClusterFacts facts = Healthy(3);
   facts.is_forming = true;

@@ -28,6 +28,16 @@ void AddContradiction(Check& check, const ClusterFacts& facts, uint64_t id) {
 
 }  // namespace
 
+std::set<uint64_t> ContradictedMembers(const ClusterFacts& facts) {
+  std::set<uint64_t> ids;
+  for (const MemberFacts& member : facts.members) {
+    if (!member.vitals) continue;
+    ids.insert(member.vitals->contradicted_members().begin(),
+               member.vitals->contradicted_members().end());
+  }
+  return ids;
+}
+
 Check HistoryCheck(const ClusterFacts& facts) {
   const auto own = std::ranges::find(facts.members, facts.own_id, &MemberFacts::id);
   const uint64_t id = own != facts.members.end() && own->vitals ? own->vitals->history_id() : 0;
@@ -35,7 +45,6 @@ Check HistoryCheck(const ClusterFacts& facts) {
       "history", id != 0 ? fmt::format("The cluster has the history ID {}.", HexId(id))
                          : "The cluster gets a history ID when all members run 0.5.0 or later.");
   std::set<std::string> occupied;
-  std::set<uint64_t> contradicted;
   for (const MemberFacts& member : facts.members) {
     const auto rejects = [&member](const MemberFacts& other) {
       return other.vitals && std::ranges::count(other.vitals->foreign_peers(), member.id) != 0;
@@ -51,8 +60,6 @@ Check HistoryCheck(const ClusterFacts& facts) {
     }
     if (!member.vitals) continue;
     occupied.insert(member.vitals->successor_urls().begin(), member.vitals->successor_urls().end());
-    contradicted.insert(member.vitals->contradicted_members().begin(),
-                        member.vitals->contradicted_members().end());
     if (member.vitals->kept_copies().empty()) continue;
     AddFinding(
         check, health::kNotice, member.name,
@@ -70,7 +77,7 @@ Check HistoryCheck(const ClusterFacts& facts) {
                "cluster, stop these members. If the machine has another use now, remove it from "
                "this cluster and from --join.");
   }
-  for (const uint64_t member : contradicted) AddContradiction(check, facts, member);
+  for (const uint64_t member : ContradictedMembers(facts)) AddContradiction(check, facts, member);
   return NotCheckedOn(check, MembersWithoutVitals(facts));
 }
 
