@@ -47,6 +47,18 @@ Duration SlowPartOfRoundTrip(const NetworkOptions& network) {
   return network.slow_max * static_cast<int64_t>(network.slow_permille) / 1000;
 }
 
+// One entry for each slow round trip is fewer than the workloads write, so the backlog never ends.
+// A lost request or response costs a heartbeat interval.
+void WidenWindowOfSlowLinks(const NetworkOptions& network, raft::CoreConfig& core) {
+  const Duration lost =
+      2 * core.heartbeat_interval * static_cast<int64_t>(network.loss_permille) / 1000;
+  const Duration round_trip =
+      network.delay_min + network.delay_max + SlowPartOfRoundTrip(network) + lost;
+  if (core.append_entries_max == 1 && round_trip > Milliseconds(25)) {
+    core.inflight_appends_max = std::max<size_t>(core.inflight_appends_max, 2);
+  }
+}
+
 // Logs so short that whoever was away for a moment needs a snapshot, and all that bounds its way.
 void DrawSnapshots(Random random, const NetworkOptions& network, MemberOptions& member) {
   raft::CoreConfig& core = member.node.core;
@@ -283,6 +295,7 @@ SwarmOptions DrawSwarmOptions(Random random) {
   Random garbled = random.Stream("garbled messages");
   if (Chance(garbled, 20)) world.network.garbled_permille = OneOf<uint64_t>(garbled, {1, 20});
   DrawRaft(random.Stream("raft"), world.member);
+  WidenWindowOfSlowLinks(world.network, world.member.node.core);
   DrawMembership(random.Stream("membership"), world.member);
   DrawStore(random.Stream("store"), world.member);
   DrawFlowControl(random.Stream("flow"), world.member);

@@ -178,6 +178,21 @@ TEST(SwarmOptionsTest, OnlyShortLinksGetTinySnapshotChunks) {
   }
 }
 
+// Links of up to 20 ms that lose one message in 20 then carry about 18 entries a second.
+TEST(SwarmOptionsTest, LongLossyLinksCarryMoreThanOneEntryAtATime) {
+  const auto has_one_entry = [](const SwarmOptions& options) {
+    const raft::CoreConfig& core = options.world.member.node.core;
+    return core.append_entries_max * core.inflight_appends_max == 1;
+  };
+  EXPECT_THAT(Percent(has_one_entry), Ge(3));
+  for (const SwarmOptions& options : Drawn()) {
+    const NetworkOptions& network = options.world.network;
+    if (network.delay_max < Milliseconds(20) || network.loss_permille < 50) continue;
+    ASSERT_FALSE(options.world.member.node.core.heartbeat_interval > Milliseconds(20) &&
+                 has_one_entry(options));
+  }
+}
+
 TEST(SwarmOptionsTest, NetworksAndDisksHaveSaneRanges) {
   for (const SwarmOptions& options : Drawn()) {
     const NetworkOptions& network = options.world.network;
