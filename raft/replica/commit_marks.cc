@@ -14,11 +14,8 @@ constexpr size_t kDigestedBytes = 64;
 
 // Requires an index from the log's start to its end.
 CommitMark MarkAt(const raft::MemoryLog& log, raft::LogIndex index) {
-  CommitMark mark{.index = index, .term = *log.TermAt(index)};
-  if (index > log.start() && !SEEDED_BUG(kEqualTermsTrusted)) {
-    mark.digest = Crc32c(log.At(index).payload.view().substr(0, kDigestedBytes)) | 1;
-  }
-  return mark;
+  if (index > log.start()) return MarkOf(log.At(index));
+  return {.index = index, .term = *log.TermAt(index)};
 }
 
 bool IsContradictedBy(const raft::MemoryLog& log, const CommitMark& mark) {
@@ -27,6 +24,14 @@ bool IsContradictedBy(const raft::MemoryLog& log, const CommitMark& mark) {
 
 }  // namespace
 
+CommitMark MarkOf(const raft::Entry& entry) {
+  CommitMark mark{.index = entry.index, .term = entry.term};
+  if (!SEEDED_BUG(kEqualTermsTrusted)) {
+    mark.digest = Crc32c(entry.payload.view().substr(0, kDigestedBytes)) | 1;
+  }
+  return mark;
+}
+
 // Terms never fall along a log.
 bool Contradict(const CommitMark& one, const CommitMark& other) {
   if (one.index == raft::LogIndex(0) || other.index == raft::LogIndex(0)) return false;
@@ -34,6 +39,10 @@ bool Contradict(const CommitMark& one, const CommitMark& other) {
   if (one.index > other.index) return one.term < other.term;
   return one.term != other.term ||
          (one.digest != 0 && other.digest != 0 && one.digest != other.digest);
+}
+
+bool ReusesTerm(const CommitMark& mark, const raft::MemoryLog& log) {
+  return log.TermAt(mark.index) == mark.term && IsContradictedBy(log, mark);
 }
 
 void EncodeMarks(const std::vector<CommitMark>& marks, std::string& out) {
@@ -116,6 +125,7 @@ std::optional<CommitMark> CommitMarks::FindContradiction(const std::vector<Commi
     const auto after = std::ranges::lower_bound(marks_, other.index, {}, &CommitMark::index);
     if (after != marks_.end() && Contradict(*after, other)) return *after;
     if (after != marks_.begin() && Contradict(*(after - 1), other)) return *(after - 1);
+    if (ReusesTerm(other, log)) return MarkAt(log, other.index);
     if (other.index > latest_.index || !log.TermAt(other.index).has_value()) continue;
     if (const CommitMark logged = MarkAt(log, other.index); Contradict(logged, other))
       return logged;

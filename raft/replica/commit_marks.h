@@ -26,8 +26,13 @@ struct CommitMark {
   friend bool operator==(const CommitMark&, const CommitMark&) = default;
 };
 
+// Returns the mark of `entry`.
+CommitMark MarkOf(const raft::Entry& entry);
 // Returns true if no log can hold both entries.
 bool Contradict(const CommitMark& one, const CommitMark& other);
+// Returns true if `log` has another entry with the index and term of `mark`. Then the term had two
+// leaders, which proves a rollback even if this member does not know its entry as committed.
+bool ReusesTerm(const CommitMark& mark, const raft::MemoryLog& log);
 
 // Appends the encoding of `marks` to `out`.
 void EncodeMarks(const std::vector<CommitMark>& marks, std::string& out);
@@ -50,7 +55,8 @@ class CommitMarks {
   // Adds a peer's marks of the entries before the latest, which this member may have skipped with a
   // snapshot. None may be contradicted. Returns true if it has added a mark.
   bool Adopt(const std::vector<CommitMark>& others);
-  // Returns a committed entry of this member that contradicts one of `others`.
+  // Returns an entry of this member that contradicts one of `others`. It is committed, or of a term
+  // that was used twice.
   std::optional<CommitMark> FindContradiction(const std::vector<CommitMark>& others,
                                               const raft::MemoryLog& log) const;
 

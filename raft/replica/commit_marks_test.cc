@@ -87,6 +87,27 @@ TEST(CommitMarksTest, BothSidesOfAForkSeeItAfterTheirLogsAreCompacted) {
   }
 }
 
+// A member that is killed can have acknowledged entries after its latest mark.
+TEST(CommitMarksTest, AnUnmarkedEntryIsContradictedOnlyByAnotherEntryOfItsTerm) {
+  Random random(1);
+  Entries common;
+  AppendTerm(common, 1, 5, random);
+  const CommitMarks marks = MarkedLog(common, random, /*installs_snapshots=*/false).marks;
+  Entries own = common;
+  AppendTerm(own, 2, 5, random);
+  const raft::MemoryLog log(LogIndex(0), raft::Term(0), own);
+  const auto is_contradicted_by = [&](const Entries& committed) {
+    const MarkedLog peer(committed, random, /*installs_snapshots=*/false);
+    return marks.FindContradiction(peer.marks.Last(), log).has_value();
+  };
+  EXPECT_FALSE(is_contradicted_by(own));
+  for (const uint64_t term : {2, 3}) {
+    Entries other = common;
+    AppendTerm(other, term, 5, random);
+    EXPECT_EQ(is_contradicted_by(other), term == 2);
+  }
+}
+
 TEST(CommitMarksTest, TheNumberOfMarksIsBounded) {
   Random random(1);
   Entries entries;

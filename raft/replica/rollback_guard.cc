@@ -130,6 +130,7 @@ void RollbackGuard::SetReceiver(Receiver receiver) {
 void RollbackGuard::Send(std::vector<raft::Message> messages) {
   if (isolated_) return;
   Observe();
+  if (is_idle_ || has_unsaved_marks_) Save();
   if (!witnesses_.empty()) {
     std::erase_if(messages, [this](const auto& one) { return witnesses_.contains(one.to); });
   }
@@ -171,21 +172,23 @@ void RollbackGuard::InspectHeartbeat(raft::Term term, const raft::Heartbeat& hea
 
 // The core would overwrite the entries that it does not know as committed, which after a crash can
 // be many. A deposed leader may send such entries too, so only one that it has committed is proof.
-// This also finds the leaders of earlier releases, which send no marks.
+// An entry of a reused term is proof at once, because the leader's next request would match this
+// log. This also finds the leaders of earlier releases, which send no marks.
 bool RollbackGuard::InspectAppend(const raft::AppendRequest& request) {
   if (IgnoresContradictions()) return true;
   const CommitMark& latest = marks_.latest();
   const raft::MemoryLog& log = core_->state().log;
-  const auto agrees = [&](raft::LogIndex index, raft::Term term) {
-    const bool differs = index <= latest.index && log.TermAt(index).value_or(term) != term;
-    if (!differs && !Contradict(latest, {.index = index, .term = term})) return true;
-    if (index <= request.commit) Report(events_.contradicted);
+  const auto agrees = [&](const CommitMark& sent) {
+    const bool differs =
+        sent.index <= latest.index && log.TermAt(sent.index).value_or(sent.term) != sent.term;
+    const bool reuses_term = ReusesTerm(sent, log);
+    if (!differs && !reuses_term && !Contradict(latest, sent)) return true;
+    if (reuses_term || sent.index <= request.commit) Report(events_.contradicted);
     return false;
   };
-  if (!agrees(request.prev_index, request.prev_term)) return false;
-  return request.prev_index >= latest.index ||
-         std::ranges::all_of(request.entries,
-                             [&](const raft::Entry& one) { return agrees(one.index, one.term); });
+  if (!agrees({.index = request.prev_index, .term = request.prev_term})) return false;
+  return request.prev_index >= log.last_index() ||
+         std::ranges::all_of(request.entries, agrees, MarkOf);
 }
 
 // ---- The marks. ----
@@ -205,6 +208,7 @@ void RollbackGuard::Tick() {
     if (*alive) Tick();
   });
   Observe();
+  is_idle_ = !saving_;
   Save();
   const raft::Configuration& configuration = core_->configuration();
   const bool votes = configuration.IsVoter(core_->state().config.id);
@@ -234,6 +238,7 @@ void RollbackGuard::Compare(raft::NodeId peer) {
 void RollbackGuard::Save() {
   if (saving_ || (!has_unsaved_marks_ && saved_index_ == marks_.latest().index)) return;
   saving_ = true;
+  is_idle_ = false;
   saved_index_ = marks_.latest().index;
   const bool all = std::exchange(has_unsaved_marks_, false) || !file_is_complete_;
   parts_.fs->RunInBackground(

@@ -96,6 +96,7 @@ class RollbackGuard : public raft::Transport {
   bool has_unsaved_marks_ = false;  // apart from the latest
   bool file_is_complete_ = false;   // this process has written it without an error
   bool saving_ = false;
+  bool is_idle_ = false;  // the last tick had nothing to save, so the next commit is saved at once
   bool suspected_ = false;
   bool isolated_ = false;
   const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);

@@ -4,6 +4,7 @@ python3 -m e2e forming_leftovers_full
 """
 
 import os
+import pathlib
 import shutil
 import time
 import unittest
@@ -21,8 +22,14 @@ def rehearse(nodes, source, standby):
     standby.start()
 
 
+def marked_term(node):
+    """Returns the term of the latest commit mark on the node's disk. Its index and term must be below 128."""
+    return pathlib.Path(node.data_dir, "member/commits").read_bytes()[6]
+
+
 def take_images(nodes):
     """Stops all members, copies their disks, starts them again and writes to the key k."""
+    term = max(int(metric(node, "conclave_raft_term")) for node in nodes)
     kill_all(nodes)
     for node in nodes:
         shutil.copytree(node.data_dir, f"{node.data_dir}.image")
@@ -30,6 +37,7 @@ def take_images(nodes):
     nodes.ctl("put", "k", "only-copy")
     for node in nodes:
         nodes.ctl("get", "k", via=[node])
+        node.wait(lambda node=node: marked_term(node) > term, "a commit mark of the new term")
 
 
 def roll_back(node):

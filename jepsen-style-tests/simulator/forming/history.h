@@ -84,6 +84,7 @@ struct History {
     int64_t revision = 0;
     size_t disk = 0;
     std::set<uint64_t> histories = {};  // of its store and its kept copies
+    uint64_t term = 0;
   };
 
   size_t size_min = 0;  // the smallest cluster size that the operator has asked for

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -149,6 +150,46 @@ Anomalies RollBackMajority(uint64_t seed) {
   return Conclude(world);
 }
 
+// The only writes since the images are those of the last moments before all members are killed.
+// Without marks, the intact member has proof only if the majority uses the same term again. Returns
+// nothing if it has no proof.
+std::optional<Anomalies> RollBackRightAfterAWrite(uint64_t seed, bool has_marks) {
+  Random random(seed);
+  FormingWorld world({.seed = seed, .is_static = random.OneIn(4)});
+  Form(world);
+  const size_t intact = random.Below(3);
+  std::map<size_t, DiskImage> images;
+  for (size_t i = 0; i < 3; ++i) {
+    world.machine(i).Kill();
+    if (i != intact) images.emplace(i, world.machine(i).TakeImage());
+  }
+  world.StartAll();
+  const uint64_t key = AwaitWrite(world, intact);
+  world.RunFor(Milliseconds(random.Between(30, 100)));
+
+  const uint64_t term = world.machine(intact).Describe().term;
+  world.machine(intact).Kill();
+  if (!has_marks) world.machine(intact).LoseMarks();
+  for (const auto& [machine, image] : images) world.machine(machine).RollBack(image);
+  const Instant rolled_back = world.Now();
+  for (const auto& [machine, image] : images) world.machine(machine).Start();
+  // Either its hello shows the fork, or it is already connected when the majority first writes.
+  const size_t other = images.begin()->first;
+  if (random.OneIn(2)) AwaitWrite(world, other);
+  world.StartAll();
+  world.RunFor(Seconds(20));
+  if (!has_marks && world.machine(other).Describe().term != term) return std::nullopt;
+  world.history().faults_ended = world.Now();
+  world.RunFor(Seconds(5));
+  world.history().rollbacks.push_back(
+      {.at = rolled_back, .key = key, .is_kept = world.machine(intact).Keeps(key)});
+  return Conclude(world);
+}
+
+Anomalies RollBackAfterEarlyKill(uint64_t seed) {
+  return RollBackRightAfterAWrite(seed, /*has_marks=*/true).value();
+}
+
 void RunSeeds(Scenario scenario, uint64_t first, uint64_t count) {
   for (uint64_t seed = first; seed < first + count; ++seed) {
     ASSERT_THAT(scenario(seed), IsEmpty()) << "seed " << seed;
@@ -170,6 +211,21 @@ TEST(LeftoversTest, AnOldRehearsalStopsNoSourceAndServesAtNoneOfItsAddresses) {
 TEST(LeftoversTest, ARehearsalOnASpareWaits) { RunSeeds(RehearseOnSpare, 1, 4); }
 TEST(LeftoversTest, TheIntactMemberKeepsItsWritesAndDisturbsNoRolledBackMajority) {
   RunSeeds(RollBackMajority, 1, 12);
+}
+
+TEST(LeftoversTest, AnIntactMemberThatWasKilledRightAfterAWriteKeepsIt) {
+  RunSeeds(RollBackAfterEarlyKill, 365, 12);  // in 372, the majority has another term
+}
+
+TEST(LeftoversTest, AnIntactMemberWithoutMarksKeepsItsWritesOfATermThatIsUsedAgain) {
+  size_t reused = 0;
+  for (uint64_t seed = 1; seed <= 40; ++seed) {
+    const std::optional<Anomalies> anomalies = RollBackRightAfterAWrite(seed, /*has_marks=*/false);
+    if (!anomalies.has_value()) continue;
+    ++reused;
+    EXPECT_THAT(*anomalies, IsEmpty()) << "seed " << seed;
+  }
+  EXPECT_GE(reused, 10U);
 }
 
 TEST(LeftoversTest, AMemberThatMissedARemovalGoesByTheListOfItsPeer) {
@@ -195,6 +251,7 @@ TEST(LeftoversTest, AMemberThatMissedARemovalGoesByTheListOfItsPeer) {
 
 TEST(LeftoversFull, Rehearsals) { RunSeeds(LeaveRehearsal, 13, Scaled(400)); }
 TEST(LeftoversFull, Rollbacks) { RunSeeds(RollBackMajority, 13, Scaled(400)); }
+TEST(LeftoversFull, EarlyKills) { RunSeeds(RollBackAfterEarlyKill, 13, Scaled(400)); }
 
 TEST(LeftoversTest, TheCheckerFindsRehearsalsThatStopTheirSource) {
   for (const SeededBug bug : {SeededBug::kRehearsalReplaces, SeededBug::kLaterAddressCounts}) {

@@ -10,6 +10,7 @@
 #include "jepsen-style-tests/simulator/forming/forming_world.h"
 #include "jepsen-style-tests/simulator/world/process_parts.h"
 #include "kvstore/cluster_history.h"
+#include "raft/replica/commit_marks_file.h"
 #include "raft/replica/rollback_guard.h"
 #include "server/api/member.h"
 #include "server/bootstrap/history_file.h"
@@ -150,6 +151,11 @@ void Machine::Clone(const DiskImage& image) {
 void Machine::RollBack(const DiskImage& image) {
   Clone(image);
   world_->history().disks[disk_number_].rolled_back = true;
+}
+
+void Machine::LoseMarks() {
+  Kill();
+  FailUnlessOk(server::RemoveCommitMarks(*disk_, config_.data_dir + "/member"));
 }
 
 void Machine::Renumber(Machine& old) {
@@ -529,6 +535,7 @@ History::Node Machine::Describe() const {
   server::Node& node = process_->member->node();
   described.cluster = node.options().cluster_id;
   described.member = node.id().value();
+  described.term = node.core().term().value();
   described.last_index = node.core().Status().last_index.value();
   described.voters = VotersOf(node.core().configuration());
   described.size = node.store().roster().size;

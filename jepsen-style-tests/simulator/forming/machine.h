@@ -46,6 +46,8 @@ class Machine {
   void Clone(const DiskImage& image);
   // Kills the process, and replaces the disk with an older copy of it.
   void RollBack(const DiskImage& image);
+  // Kills the process, and removes its commit marks, as if it had not saved them yet.
+  void LoseMarks();
   // Takes over the disk and the name of `old`, which is retired.
   void Renumber(Machine& old);
   // Kills the process. Start does nothing until the machine is configured again.
