@@ -180,7 +180,10 @@ class LinksTest(unittest.TestCase):
             term = term_of(cluster)
             for other in others:
                 getattr(cluster.faults, fault)(bad, other, amount)
-            with steady_writes(others[0], per_second=50, value_bytes=4096):
+            # The writes of one follower alone would queue on its own narrow link, and delay no other member.
+            with contextlib.ExitStack() as loads:
+                for writer in others if fault == "slow" else others[:1]:
+                    loads.enter_context(steady_writes(writer, per_second=50, value_bytes=4096))
                 successor = wait_until(lambda: next((member for member in others if status(member).leads), None), HANG_LIMIT_S, "another leader")
                 hold(lambda: status(successor).leads, 5, "the successor leads under load")
             # A narrow link looks healthy once it is idle, and priority moves leadership only to a member that has caught up.
