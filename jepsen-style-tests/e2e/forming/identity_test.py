@@ -138,7 +138,7 @@ class IdentityTest(unittest.TestCase):
 
     def test_a_second_cluster_forms_only_after_the_first_has_released_the_address(self):
         with Nodes(6) as nodes:
-            first, _, reused = nodes.form()
+            first, second, reused = nodes.form()
             cluster_id, member_id = reused.ids()
             reused.wipe()
             staging = nodes.members[2:5]
@@ -150,9 +150,16 @@ class IdentityTest(unittest.TestCase):
             self.assertNotIn("waiting", first.roster())
             reused.kill()
             first.wait(lambda: first.request("/v3/cluster/member/remove", {"ID": str(member_id)})[0] == 200, "the removal", every_s=0.25)
+            reused.start()
+            reused.wait_waiting("remove it from that cluster's --join")
+            reused.kill()
+            for node in (first, second):
+                node.kill()
+                node.cluster_flags = [*join_flags([first, second]), "--join-insecure"]
+            nodes.start([first, second])
             nodes.start(staging)
             self.assertNotEqual(reused.ids()[0], cluster_id)
-            nodes[5].start()  # with the first cluster's --join, which still has that address
+            nodes[5].start()  # with the first cluster's former --join, which has that address
             nodes[5].wait_waiting("--join leads to two clusters")
 
     def roll_back_a_follower(self, nodes):
