@@ -43,8 +43,8 @@ std::vector<std::string> AskSystem(const std::string& name) {
   return addresses;
 }
 
-// Returns the name of an IP address, with and without its domain, or nothing if it has none.
-std::vector<std::string> NamesOf(const std::string& address) {
+// Returns the name that reverse DNS has for an IP address, or an empty string.
+std::string AskSystemForName(const std::string& address) {
   addrinfo hints = {};
   hints.ai_flags = AI_NUMERICHOST;
   addrinfo* found = nullptr;
@@ -53,9 +53,7 @@ std::vector<std::string> NamesOf(const std::string& address) {
   const int error =
       ::getnameinfo(found->ai_addr, found->ai_addrlen, text, sizeof(text), nullptr, 0, NI_NAMEREQD);
   ::freeaddrinfo(found);
-  if (error != 0) return {};
-  const std::string name = text;
-  return {name, name.substr(0, name.find('.'))};
+  return error == 0 ? text : "";
 }
 
 // A URL in the form in which equal ones have equal texts, but for names.
@@ -136,7 +134,10 @@ bool SameUrls(const std::vector<std::string>& a, const std::vector<std::string>&
   return left.empty();
 }
 
-std::vector<std::string> WithOtherSpellings(std::vector<std::string> urls) {
+// A name without its domain, or one that no longer leads to the address, may be another machine's.
+std::vector<std::string> WithOtherSpellings(std::vector<std::string> urls, HostNames names,
+                                            const NameOfAddress& name_of) {
+  std::map<std::string, std::string> name_by_address;
   const auto add = [&urls](Url url, const std::string& host) {
     url.host = host;
     if (std::ranges::count(urls, url.ToString()) == 0) urls.push_back(url.ToString());
@@ -144,12 +145,20 @@ std::vector<std::string> WithOtherSpellings(std::vector<std::string> urls) {
   for (const std::string& text : std::vector(urls)) {
     const absl::StatusOr<Url> url = ParseUrl(text);
     if (!url.ok() || url->IsUnix()) continue;
-    for (const std::string& address : AskSystem(url->host)) {
+    for (const std::string& address : names.AddressesOf(url->host)) {
       add(*url, address);
-      for (const std::string& name : NamesOf(address)) add(*url, name);
+      if (!name_by_address.contains(address)) name_by_address[address] = name_of(address);
+      const std::string& name = name_by_address[address];
+      if (!name.empty() && std::ranges::count(names.AddressesOf(name), address) != 0) {
+        add(*url, name);
+      }
     }
   }
   return urls;
+}
+
+std::vector<std::string> WithOtherSpellings(std::vector<std::string> urls) {
+  return WithOtherSpellings(std::move(urls), HostNames(), AskSystemForName);
 }
 
 }  // namespace conclave::server

@@ -37,8 +37,13 @@ class HostNames {
 bool SameUrls(const std::vector<std::string>& a, const std::vector<std::string>& b,
               HostNames& names);
 
-// Returns `urls`, followed by the same places under their IP addresses and under the names that the
-// name service has for those now. Blocks.
+// Returns the name of an IP address, or an empty string. May block.
+using NameOfAddress = std::function<std::string(const std::string& address)>;
+
+// Returns `urls`, followed by the same places under their IP addresses, and under each name of such
+// an address that leads back to it. Blocks. The second form asks the system's name service.
+std::vector<std::string> WithOtherSpellings(std::vector<std::string> urls, HostNames names,
+                                            const NameOfAddress& name_of);
 std::vector<std::string> WithOtherSpellings(std::vector<std::string> urls);
 
 }  // namespace conclave::server

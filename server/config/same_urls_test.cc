@@ -56,6 +56,21 @@ TEST_F(SameUrlsTest, TheSystemKnowsItsOwnName) {
   EXPECT_FALSE(system.AddressesOf("localhost").empty());
 }
 
+TEST_F(SameUrlsTest, AnAddressGetsOnlyAWholeNameThatLeadsBackToIt) {
+  int reverse_lookups = 0;
+  const auto name_of = [&reverse_lookups](const std::string&) {
+    ++reverse_lookups;
+    return "m1.example";
+  };
+  const HostNames names([](const std::string& host) {
+    return host.starts_with("m1") ? Urls{"10.0.0.1"} : Urls{host};
+  });
+  EXPECT_EQ(WithOtherSpellings({"http://10.0.0.1:1", "http://10.0.0.1:1"}, names, name_of),
+            (Urls{"http://10.0.0.1:1", "http://10.0.0.1:1", "http://m1.example:1"}));
+  EXPECT_EQ(reverse_lookups, 1);
+  EXPECT_EQ(WithOtherSpellings({"http://10.0.0.9:1"}, names, name_of), Urls{"http://10.0.0.9:1"});
+}
+
 TEST(OtherSpellingsTest, AnAddressGetsItsNameAndANameItsAddress) {
   const auto has = [](const char* given, const char* other) {
     const std::vector<std::string> urls = WithOtherSpellings({given, "unix://socket"});
