@@ -253,8 +253,12 @@ class MemberRun {
     };
     const auto check_recovery = [&](const Storage& storage) {
       SocketJoinTransport transport(&loop_, security.peers(), config_);
+      Log(LogLevel::kInfo, "--recover: checking the other members, and their addresses in DNS");
       return CheckRecovery(config_, *storage.data_dir, storage.member, transport, loop_);
     };
+    if (config_.force_new_cluster) {
+      Log(LogLevel::kInfo, "--force-new-cluster: looking up this member's address in DNS");
+    }
     return OpenStorage(file_system_, config_,
                        {.of_new = of_new, .of_misled = of_misled, .check_recovery = check_recovery},
                        &loop_, seed_);

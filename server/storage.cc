@@ -17,6 +17,7 @@
 #include "raft/wal/reserve.h"
 #include "server/config/join_flags.h"
 #include "server/config/same_urls.h"
+#include "server/membership/startup/data_marks.h"
 #include "server/membership/startup/history_guard.h"
 #include "server/membership/startup/new_cluster.h"
 #include "server/offline_log.h"
@@ -124,9 +125,9 @@ absl::Status OpenStore(FileSystem& fs, const kv::StoreOptions& store, Storage& s
 }
 
 // Replaces the log with that of a cluster without the other members. Returns false if this member
-// is alone already.
-absl::StatusOr<bool> LeaveOthers(FileSystem& fs, Executor* lane, std::string_view flag,
-                                 Storage& storage) {
+// is alone already. The mark lasts until the member has a new history (CheckNotInterrupted).
+absl::StatusOr<bool> LeaveOthers(FileSystem& fs, const ServerConfig& config, Executor* lane,
+                                 std::string_view flag, Storage& storage) {
   const Identity& identity = storage.data_dir->identity();
   absl::StatusOr<std::optional<raft::AppendTask>> task =
       TaskOfNewCluster(storage.member.recovered, *storage.member.store, identity.member_id);
@@ -141,7 +142,8 @@ absl::StatusOr<bool> LeaveOthers(FileSystem& fs, Executor* lane, std::string_vie
                   "{}: if the member lagged behind, acknowledged writes after that index are lost",
                   flag, log.snapshot_index.value() + log.entries.size()));
   CloseLog(fs, std::move(storage.member.wal));
-  absl::Status status = AppendToLog(fs, WalOptionsOf(*storage.data_dir), **task);
+  absl::Status status = SetDataMark(fs, config, identity.cluster_id, DataMark::kRecovering);
+  if (status.ok()) status = AppendToLog(fs, WalOptionsOf(*storage.data_dir), **task);
   if (status.ok()) status = OpenLog(fs, lane, storage);
   if (status.ok()) status = storage.member.RecoverLog(identity.member_id);
   if (!status.ok()) return status;
@@ -153,7 +155,7 @@ absl::Status BeginNewHistory(uint64_t cluster_id, const PeerUrls& urls, uint64_t
   const ClusterHistory old = LoadHistory(*storage.data_dir, storage.member).history();
   return BeginHistory(*storage.member.file_system, *storage.data_dir,
                       NewHistory(old, cluster_id, Random(seed).Stream("history").Next(),
-                                 PosixClock().WallMilliseconds(), WithOtherSpellings(urls)));
+                                 PosixClock().WallMilliseconds(), urls));
 }
 
 // With an unchanged cluster ID, members that run with --join would learn that they were removed,
@@ -167,22 +169,22 @@ absl::Status ForceNewCluster(FileSystem& fs, const ServerConfig& config, Executo
         fmt::format("--force-new-cluster: this cluster uses --join: expected --recover={} instead",
                     RecoverText(self.cluster_id, self.member_id.value())));
   }
-  const absl::StatusOr<bool> left = LeaveOthers(fs, lane, "--force-new-cluster", storage);
+  const PeerUrls urls = WithOtherSpellings(ToStrings(config.initial_advertise_peer_urls));
+  const absl::StatusOr<bool> left = LeaveOthers(fs, config, lane, "--force-new-cluster", storage);
   if (!left.ok()) return left.status();
+  const bool is_new = *left || HasDataMark(fs, config, self.cluster_id, DataMark::kRecovering);
   storage.notes.emplace_back(
-      *left ? "--force-new-cluster: all other members were permanently removed; remove the flag "
-              "before the next start"
-            : "--force-new-cluster: this member is already the only member of its cluster; remove "
-              "the flag, or the next start will remove any members added in the meantime");
-  return *left ? BeginNewHistory(self.cluster_id, ToStrings(config.initial_advertise_peer_urls),
-                                 seed, storage)
-               : absl::OkStatus();
+      is_new ? "--force-new-cluster: all other members were permanently removed; remove the flag "
+               "before the next start"
+             : "--force-new-cluster: this member is already the only member of its cluster; remove "
+               "the flag, or the next start will remove any members added in the meantime");
+  return is_new ? BeginNewHistory(self.cluster_id, urls, seed, storage) : absl::OkStatus();
 }
 
 // The ID changes last, so that the flag still matches after a crash in between.
 absl::Status RecoverCluster(FileSystem& fs, const ServerConfig& config, Executor* lane,
                             const PeerUrls& urls, uint64_t seed, Storage& storage) {
-  absl::Status status = LeaveOthers(fs, lane, "--recover", storage).status();
+  absl::Status status = LeaveOthers(fs, config, lane, "--recover", storage).status();
   if (!status.ok()) return status;
   const absl::StatusOr<kv::RaisedRevision> raised =
       RaiseRecoveredStore(storage.member, WalOptionsOf(*storage.data_dir),
@@ -201,6 +203,19 @@ absl::Status RecoverCluster(FileSystem& fs, const ServerConfig& config, Executor
       "must start with empty data directories",
       HexId(cluster_id), raised->revision));
   return absl::OkStatus();
+}
+
+// The member would serve alone under its old history, and tell the other members that they were
+// removed. They would then replace their data with this member's.
+absl::Status CheckNotInterrupted(FileSystem& fs, const ServerConfig& config, const Identity& self) {
+  if (!HasDataMark(fs, config, self.cluster_id, DataMark::kRecovering)) return absl::OkStatus();
+  return absl::FailedPreconditionError(fmt::format(
+      "--data-dir: the recovery of {} was interrupted; to finish it, start again with {}; to keep "
+      "the old cluster instead, move the directory away and replace this member",
+      config.data_dir,
+      self.managed || !config.join.empty()
+          ? "--recover=" + RecoverText(self.cluster_id, self.member_id.value())
+          : "--force-new-cluster"));
 }
 
 // Members that were each started alone would ignore the settings of a common cluster, and serve one
@@ -333,11 +348,12 @@ absl::StatusOr<Storage> OpenStorage(FileSystem& fs, const ServerConfig& config,
   if (config.recover == RecoverText(self.cluster_id, self.member_id.value())) {
     const absl::StatusOr<PeerUrls> urls = identity.check_recovery(storage);
     if (!urls.ok()) return urls.status();
-    status = RecoverCluster(fs, config, lane, *urls, seed, storage);
+    status = RecoverCluster(fs, config, lane, WithOtherSpellings(*urls), seed, storage);
   } else if (config.force_new_cluster) {
     status = ForceNewCluster(fs, config, lane, seed, storage);
   } else {
-    status = CheckNotStartedAlone(config, storage);
+    status = CheckNotInterrupted(fs, config, self);
+    status.Update(CheckNotStartedAlone(config, storage));
     status.Update(CheckNotForcedElsewhere(config, storage));
     if (!config.recover.empty()) {
       storage.notes.push_back(fmt::format("--recover: ignored, because this member is {}",

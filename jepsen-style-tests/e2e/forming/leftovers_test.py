@@ -54,6 +54,21 @@ def expect_other_cluster(nodes, members, other):
     assert f"Another cluster runs at {other.peer_url}" in nodes.ctl("doctor", via=members, status=8)
 
 
+def interrupt_recovery(node, flag, value="true"):
+    """Ends a recovery after it has removed the other members, and checks that the node needs the flag to start."""
+    obstacle = pathlib.Path(node.data_dir, "member/history.tmp")
+    obstacle.unlink(missing_ok=True)
+    obstacle.mkdir()
+    node.set_flag(flag, value)
+    node.start()
+    expect_exit(node, "history.tmp")
+    obstacle.rmdir()
+    node.set_flag(flag, None)
+    node.start()
+    expect_exit(node, f"was interrupted; to finish it, start again with {flag}")
+    node.set_flag(flag, value)
+
+
 class RehearsalTest(unittest.TestCase):
     def test_an_old_rehearsal_waits_at_a_dead_members_address(self):
         with Nodes(4) as nodes:
@@ -132,6 +147,12 @@ class RehearsalTest(unittest.TestCase):
             nodes.ctl("put", "k", "new", via=production)
 
     def test_a_forced_rehearsal_does_not_start_in_a_static_members_place(self):
+        self.force_and_move_back(interrupted=False)
+
+    def test_an_interrupted_and_repeated_forced_rehearsal_does_not_start_there_either(self):
+        self.force_and_move_back(interrupted=True)
+
+    def force_and_move_back(self, interrupted):
         with Nodes(4) as nodes:
             *production, dead = nodes.members[:3]
             for node in nodes.members[:3]:
@@ -140,13 +161,31 @@ class RehearsalTest(unittest.TestCase):
             dead.kill()
             standby = nodes[3]
             os.rename(dead.data_dir, standby.data_dir)
-            standby.cluster_flags = ["--force-new-cluster"]
+            standby.cluster_flags = []
+            if interrupted:
+                interrupt_recovery(standby, "--force-new-cluster")
+            standby.set_flag("--force-new-cluster")
             nodes.start([standby])
             standby.kill()
             os.rename(standby.data_dir, dead.data_dir)
             dead.start()
             expect_exit(dead, "if that was a rehearsal")
             nodes.ctl("put", "k", "new", via=production)
+
+
+class InterruptedRecoveryTest(unittest.TestCase):
+    def test_a_survivor_serves_only_once_its_recovery_has_ended(self):
+        with Nodes(3) as nodes:
+            survivor = form(nodes)[0]
+            ids = survivor.ids()
+            kill_all(nodes)
+            interrupt_recovery(survivor, "--recover", "{:x}:{:x}".format(*ids))
+            nodes.start([survivor])
+            survivor.kill()
+            survivor.set_flag("--recover", None)
+            nodes.start([survivor])
+            self.assertNotEqual(survivor.ids()[0], ids[0])
+            self.assertEqual(nodes.ctl("get", "k", via=[survivor]), "k\nold\n")
 
 
 class RollbackTest(unittest.TestCase):

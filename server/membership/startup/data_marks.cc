@@ -10,8 +10,8 @@ namespace conclave::server {
 namespace {
 
 // By DataMark.
-constexpr std::array kMarkNames = {"rolled_back", "copy", "superseded", "contradicted",
-                                   "displaced"};
+constexpr std::array kMarkNames = {"rolled_back",  "copy",      "superseded",
+                                   "contradicted", "displaced", "recovering"};
 
 std::string MarkPath(const ServerConfig& config, DataMark mark) {
   return config.data_dir + "/member/" + kMarkNames[static_cast<size_t>(mark)];

@@ -16,6 +16,7 @@ enum class DataMark : uint8_t {
   kSuperseded,    // a restored or recovered cluster has replaced its own
   kContradicted,  // a rolled-back majority has replaced entries that it has committed
   kDisplaced,     // it has moved to an address of another cluster; at its own address it may start
+  kRecovering,    // its log has removed the other members, but it has no new history yet
 };
 
 // Sets the mark durably. Returns the disk's error.

@@ -182,6 +182,7 @@ absl::StatusOr<Identity> WaitForCluster(const ServerConfig& config, FileSystem& 
         "--bootstrap-from: ignored on this node, because --join leads to a cluster");
   }
   if (!identity->joined() && !config.bootstrap_from.empty()) {
+    Log(LogLevel::kInfo, "--bootstrap-from: looking up the addresses of --join in DNS");
     identity->founding_urls = WithOtherSpellings(identity->founding_urls);
     status = BootstrapFrom(config, *identity, fs, loop, options.stop_wanted);
     if (!status.ok()) return status;
