@@ -26,6 +26,9 @@ struct CommitMark {
   friend bool operator==(const CommitMark&, const CommitMark&) = default;
 };
 
+// The digests of entries are odd.
+inline constexpr uint32_t kDigestOfNoEntry = 2;
+
 // Returns the mark of `entry`.
 CommitMark MarkOf(const raft::Entry& entry);
 // Returns true if no log can hold both entries.

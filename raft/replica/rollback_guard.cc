@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <optional>
 #include <tuple>
 #include <utility>
 #include <variant>
@@ -38,6 +39,16 @@ PeerClaim DecodeClaim(std::string_view bytes) {
   claim.has_leader = reader.Byte() != 0;
   if (reader.ok()) claim.marks = DecodeMarks(bytes.substr(reader.offset()));
   return claim;
+}
+
+// A leader has every entry of its own term, so a later one is from an earlier use of that term. The
+// leader has no entry to show against it before its next write, and returns a mark that none has.
+std::optional<CommitMark> DenyUnwritten(const raft::CoreState& state, const CommitMark& peers) {
+  if (state.leader() == nullptr || peers.term != state.term ||
+      peers.index <= state.log.last_index() || SEEDED_BUG(kEqualTermsTrusted)) {
+    return std::nullopt;
+  }
+  return CommitMark{.index = peers.index, .term = peers.term, .digest = kDigestOfNoEntry};
 }
 
 }  // namespace
@@ -86,7 +97,8 @@ std::string RollbackGuard::Admit(raft::NodeId peer, std::string_view bytes) {
   witnesses_.erase(peer);
   if (claim.marks.empty() || IgnoresContradictions()) return "";
   Observe();
-  const auto witness = marks_.FindContradiction(claim.marks, core_->state().log);
+  auto witness = marks_.FindContradiction(claim.marks, core_->state().log);
+  if (!witness.has_value()) witness = DenyUnwritten(core_->state(), claim.marks.back());
   if (!witness.has_value()) {
     peer_commits_[peer] = claim.marks.back();
     has_unsaved_marks_ |= marks_.Adopt(claim.marks);

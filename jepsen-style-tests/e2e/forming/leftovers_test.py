@@ -213,6 +213,19 @@ class RollbackTest(unittest.TestCase):
             nodes.form()
             self.assertEqual(nodes.ctl("get", "k"), "k\nonly-copy\n")
 
+    def test_a_member_stops_beside_a_majority_that_has_not_written_yet(self):
+        with Nodes(3) as nodes:
+            intact, *pair = form(nodes)
+            take_images(nodes)
+            self.assertEqual(intact.terminate(), 0)
+            kill_all(pair)
+            for node in pair:
+                roll_back(node)
+            nodes.start(pair)
+            intact.start()
+            intact.wait_waiting("the disks of a majority were rolled back")
+            self.assertEqual(nodes.ctl("get", "k", via=pair), "k\nold\n")
+
     def test_a_static_member_exits_and_keeps_its_data(self):
         with Nodes(3) as nodes:
             intact, *pair = form_static(nodes)
