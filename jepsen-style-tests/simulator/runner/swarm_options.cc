@@ -48,14 +48,20 @@ Duration SlowPartOfRoundTrip(const NetworkOptions& network) {
 }
 
 // One entry for each slow round trip is fewer than the workloads write, so the backlog never ends.
-// A lost request or response costs a heartbeat interval.
-void WidenWindowOfSlowLinks(const NetworkOptions& network, raft::CoreConfig& core) {
+// A lost request or response costs a heartbeat interval. Where that adds the most, a few entries
+// for each round trip are too few as well.
+void WidenWindowsOfSlowLinks(const NetworkOptions& network, server::NodeOptions& node) {
+  raft::CoreConfig& core = node.core;
   const Duration lost =
       2 * core.heartbeat_interval * static_cast<int64_t>(network.loss_permille) / 1000;
   const Duration round_trip =
       network.delay_min + network.delay_max + SlowPartOfRoundTrip(network) + lost;
   if (core.append_entries_max == 1 && round_trip > Milliseconds(25)) {
     core.inflight_appends_max = std::max<size_t>(core.inflight_appends_max, 2);
+  }
+  if (lost >= Milliseconds(20)) {
+    core.inflight_appends_max = std::max<size_t>(core.inflight_appends_max, 2);
+    node.flow.window_bytes = std::max<size_t>(node.flow.window_bytes, 2000);
   }
 }
 
@@ -295,10 +301,10 @@ SwarmOptions DrawSwarmOptions(Random random) {
   Random garbled = random.Stream("garbled messages");
   if (Chance(garbled, 20)) world.network.garbled_permille = OneOf<uint64_t>(garbled, {1, 20});
   DrawRaft(random.Stream("raft"), world.member);
-  WidenWindowOfSlowLinks(world.network, world.member.node.core);
   DrawMembership(random.Stream("membership"), world.member);
   DrawStore(random.Stream("store"), world.member);
   DrawFlowControl(random.Stream("flow"), world.member);
+  WidenWindowsOfSlowLinks(world.network, world.member.node);
   DrawRangeReplies(random.Stream("range replies"), world.member);
   DrawBackups(random.Stream("backups"), world.member);
   DrawLeases(random.Stream("leases"), world.member.node.leases);

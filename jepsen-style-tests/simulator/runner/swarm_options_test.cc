@@ -193,6 +193,19 @@ TEST(SwarmOptionsTest, LongLossyLinksCarryMoreThanOneEntryAtATime) {
   }
 }
 
+TEST(SwarmOptionsTest, FrequentLossWithRareHeartbeatsGetsNoStopAndWaitWindow) {
+  const auto is_costly = [](const SwarmOptions& options) {
+    return options.world.network.loss_permille == 50 &&
+           options.world.member.node.core.heartbeat_interval == Milliseconds(200);
+  };
+  EXPECT_THAT(Percent(is_costly), Ge(2));
+  for (const SwarmOptions& options : Drawn()) {
+    if (!is_costly(options)) continue;
+    ASSERT_GT(options.world.member.node.core.inflight_appends_max, 1u);
+    ASSERT_GT(options.world.member.node.flow.window_bytes, 100u);
+  }
+}
+
 TEST(SwarmOptionsTest, NetworksAndDisksHaveSaneRanges) {
   for (const SwarmOptions& options : Drawn()) {
     const NetworkOptions& network = options.world.network;
