@@ -99,14 +99,15 @@ std::string RollbackGuard::Admit(raft::NodeId peer, std::string_view bytes) {
   Observe();
   auto witness = marks_.FindContradiction(claim.marks, core_->state().log);
   if (!witness.has_value()) witness = DenyUnwritten(core_->state(), claim.marks.back());
+  const raft::NodeId leader = core_->state().LeaderId();
   if (!witness.has_value()) {
-    peer_commits_[peer] = claim.marks.back();
+    // Another leader either has that commit or stops the peer, whose mark would then block votes.
+    if (leader == raft::kNoNode || leader == peer) peer_commits_[peer] = claim.marks.back();
     has_unsaved_marks_ |= marks_.Adopt(claim.marks);
     Save();
     return "";
   }
   witnesses_[peer] = *witness;
-  const raft::NodeId leader = core_->state().LeaderId();
   if (claim.has_leader && (leader == raft::kNoNode || leader == peer)) Report(events_.contradicted);
   return fmt::format(
       "member {} and member {} have committed different entries at index {}, because the disks of "

@@ -224,6 +224,9 @@ class RollbackTest(unittest.TestCase):
             nodes.start(pair)
             intact.start()
             intact.wait_waiting("the disks of a majority were rolled back")
+            leader = next(node for node in pair if metric(node, "etcd_server_is_leader") == "1")
+            leader.kill()
+            nodes.start([leader])
             self.assertEqual(nodes.ctl("get", "k", via=pair), "k\nold\n")
 
     def test_a_static_member_exits_and_keeps_its_data(self):
