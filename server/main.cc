@@ -265,9 +265,6 @@ class MemberRun {
   }
 
   absl::Status CheckAndServe(Storage& storage, ServerSecurity& security) {
-    if (config_.force_new_cluster) {
-      if (absl::Status status = ClearDataMarks(file_system_, config_); !status.ok()) return status;
-    }
     const uint64_t cluster_id = storage.data_dir->identity().cluster_id;
     if (HasDataMark(file_system_, config_, cluster_id, DataMark::kRolledBack))
       return RejectRolledBack();

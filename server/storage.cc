@@ -178,7 +178,11 @@ absl::Status ForceNewCluster(FileSystem& fs, const ServerConfig& config, Executo
                "before the next start"
              : "--force-new-cluster: this member is already the only member of its cluster; remove "
                "the flag, or the next start will remove any members added in the meantime");
-  return is_new ? BeginNewHistory(self.cluster_id, urls, seed, storage) : absl::OkStatus();
+  if (is_new) {
+    absl::Status status = BeginNewHistory(self.cluster_id, urls, seed, storage);
+    if (!status.ok()) return status;
+  }
+  return ClearDataMarks(fs, config);
 }
 
 // The ID changes last, so that the flag still matches after a crash in between.
