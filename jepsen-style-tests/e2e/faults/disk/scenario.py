@@ -304,9 +304,11 @@ def power(trial: Trial, cluster: VolumeCluster, test: DiskTest) -> None:
 
 
 TOPICS = {"frozen": frozen, "hung": hung, "full": full, "values": full_of_values, "power": power}
-# At its full rate, the load of small values would take much of the space that the large ones are to fill.
-# It would also stall the first full member before the second disk is full.
-LOAD_FLAGS = {"values": ("500",), "full": ("500",)}
+# Puts a second. Every key is new, so an unlimited load on a fast machine fills the volumes and raises NOSPACE within 15 s.
+LOAD_RATE = 8000
+# At that rate, the small values would take much of the space that the large ones are to fill.
+# They would also stall the first full member before the second disk is full.
+LOWER_LOAD_RATES = {"values": 500, "full": 500}
 
 
 def options(parser: Any) -> None:
@@ -321,7 +323,8 @@ def run(trial: Trial) -> None:
         raise Refused(reason)
     for topic in trial.options.topic or TOPICS:
         with trial.watched(VolumeCluster(trial.server, 3, trial.keep)) as cluster:
-            test = DiskTest(cluster, trial.options.load or trial.program("conclave-crash-load"), LOAD_FLAGS.get(topic, ()))
+            rate = LOWER_LOAD_RATES.get(topic, LOAD_RATE)
+            test = DiskTest(cluster, trial.options.load or trial.program("conclave-crash-load"), (str(rate),))
             try:
                 TOPICS[topic](trial, cluster, test)
                 load = test.judge(trial)
