@@ -20,6 +20,7 @@
 #include "server/membership/startup/data_marks.h"
 #include "server/membership/startup/history_guard.h"
 #include "server/membership/startup/new_cluster.h"
+#include "server/membership/startup/stored_membership.h"
 #include "server/offline_log.h"
 #include "server/recovered_store.h"
 #include "server/source_clock.h"
@@ -141,8 +142,11 @@ absl::StatusOr<bool> LeaveOthers(FileSystem& fs, const ServerConfig& config, Exe
       fmt::format("{}: the new cluster has only this member's log, which ends at raft index "
                   "{}: if the member lagged behind, acknowledged writes after that index are lost",
                   flag, log.snapshot_index.value() + log.entries.size()));
+  const std::string members =
+      MembersBeforeRecovery(*storage.data_dir, storage.member).SerializeAsString();
   CloseLog(fs, std::move(storage.member.wal));
-  absl::Status status = SetDataMark(fs, config, identity.cluster_id, DataMark::kRecovering);
+  absl::Status status =
+      SetDataMark(fs, config, identity.cluster_id, DataMark::kRecovering, members);
   if (status.ok()) status = AppendToLog(fs, WalOptionsOf(*storage.data_dir), **task);
   if (status.ok()) status = OpenLog(fs, lane, storage);
   if (status.ok()) status = storage.member.RecoverLog(identity.member_id);
@@ -360,8 +364,9 @@ absl::StatusOr<Storage> OpenStorage(FileSystem& fs, const ServerConfig& config,
     status.Update(CheckNotStartedAlone(config, storage));
     status.Update(CheckNotForcedElsewhere(config, storage));
     if (!config.recover.empty()) {
-      storage.notes.push_back(fmt::format("--recover: ignored, because this member is {}",
-                                          RecoverText(self.cluster_id, self.member_id.value())));
+      storage.notes.push_back(
+          fmt::format("--recover: ignored, because this member is {}; remove the flag",
+                      RecoverText(self.cluster_id, self.member_id.value())));
     }
   }
   if (!status.ok()) return status;

@@ -6,6 +6,7 @@ python3 -m e2e forming_leftovers_full
 import os
 import pathlib
 import shutil
+import subprocess
 import time
 import unittest
 
@@ -13,6 +14,7 @@ from cluster.production import join_flags
 
 from e2e.support.histories import PEERS_KNOWN_S, expect_exit, form, form_static, kill_all, make_alone
 from e2e.support.joining import Nodes
+from e2e.support.settings import SERVER
 
 
 def rehearse(nodes, source, standby):
@@ -67,6 +69,15 @@ def interrupt_recovery(node, flag, value="true"):
     node.start()
     expect_exit(node, f"was interrupted; to finish it, start again with {flag}")
     node.set_flag(flag, value)
+
+
+def dry_run(node):
+    return subprocess.check_output([SERVER, f"--bootstrap-from={node.data_dir}", "--bootstrap-dry-run"], text=True)
+
+
+def start_without_quorum(node):
+    node.start()
+    node.wait(node.roster, "its roster")
 
 
 class RehearsalTest(unittest.TestCase):
@@ -186,6 +197,45 @@ class InterruptedRecoveryTest(unittest.TestCase):
             nodes.start([survivor])
             self.assertNotEqual(survivor.ids()[0], ids[0])
             self.assertEqual(nodes.ctl("get", "k", via=[survivor]), "k\nold\n")
+
+    def test_a_resumed_recovery_fails_beside_the_old_majority_but_not_beside_a_minority(self):
+        with Nodes(3) as nodes:
+            survivor, *others = form(nodes)
+            ids = survivor.ids()
+            kill_all(nodes)
+            make_alone(survivor)
+            interrupt_recovery(survivor, "--recover", "{:x}:{:x}".format(*ids))
+            self.assertIn("an interrupted recovery has changed", dry_run(survivor))
+            self.assertNotIn("Warning", dry_run(others[0]))
+            nodes.start(others)
+            survivor.start()
+            expect_exit(survivor, "has a quorum")
+            nodes.ctl("put", "k", "new", via=others)
+
+            kill_all(others)
+            start_without_quorum(others[0])
+            nodes.start([survivor])
+            self.assertNotEqual(survivor.ids()[0], ids[0])
+            survivor.kill()
+            self.assertNotIn("an interrupted recovery", dry_run(survivor))
+
+    def test_a_repeated_recovery_fails_beside_its_successor_without_a_leader(self):
+        with Nodes(3) as nodes:
+            survivor, *others = form(nodes)
+            survivor.set_flag("--recover", "{:x}:{:x}".format(*survivor.ids()))
+            kill_all(nodes)
+            shutil.copytree(survivor.data_dir, f"{survivor.data_dir}.image")
+            for node in others:
+                node.wipe()
+            nodes.form()
+            nodes.ctl("put", "k", "new")
+            kill_all(nodes)
+            roll_back(survivor)
+            start_without_quorum(others[0])
+            survivor.start()
+            expect_exit(survivor, "has later data")
+            nodes.start(others)
+            self.assertEqual(nodes.ctl("get", "k", via=others), "k\nnew\n")
 
 
 class RollbackTest(unittest.TestCase):

@@ -27,6 +27,7 @@
 #include "server/backup/restore/snapshot_input.h"
 #include "server/bootstrap/data_dir.h"
 #include "server/logging/log.h"
+#include "server/membership/startup/data_marks.h"
 #include "server/source_clock.h"
 
 namespace conclave::server {
@@ -152,6 +153,12 @@ class BootstrapSource {
     lines_.push_back(
         fmt::format("Data directory: revision {} of cluster {} at Raft term {}, index {}: {} keys",
                     read->revision, HexId(read->cluster_id), read->term, read->index, read->keys));
+    if (ReadDataMark(fs_, member, read->cluster_id, DataMark::kRecovering)) {
+      Warn(
+          "an interrupted recovery has changed this directory, so its term, index and revision do "
+          "not show how recent its keys are; compare the other sources with the copy from before "
+          "the recovery");
+    }
     if (config_.bootstrap_dry_run) Warn(kv::RevisionAfterRestore(read->revision, clock).warning);
     return absl::OkStatus();
   }

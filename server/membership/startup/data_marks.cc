@@ -13,21 +13,32 @@ namespace {
 constexpr std::array kMarkNames = {"rolled_back",  "copy",      "superseded",
                                    "contradicted", "displaced", "recovering"};
 
-std::string MarkPath(const ServerConfig& config, DataMark mark) {
-  return config.data_dir + "/member/" + kMarkNames[static_cast<size_t>(mark)];
+std::string MarkPath(const std::string& member, DataMark mark) {
+  return member + "/" + kMarkNames[static_cast<size_t>(mark)];
 }
 
 }  // namespace
 
 absl::Status SetDataMark(FileSystem& fs, const ServerConfig& config, uint64_t cluster_id,
-                         DataMark mark) {
+                         DataMark mark, std::string_view detail) {
   if (mark == DataMark::kRolledBack && SEEDED_BUG(kRollbackForgotten)) return absl::OkStatus();
-  return ReplaceFile(fs, MarkPath(config, mark), HexId(cluster_id));
+  std::string text = HexId(cluster_id);
+  if (!detail.empty()) text.append("\n").append(detail);
+  return ReplaceFile(fs, MarkPath(config.data_dir + "/member", mark), text);
+}
+
+std::optional<std::string> ReadDataMark(FileSystem& fs, const std::string& member,
+                                        uint64_t cluster_id, DataMark mark) {
+  const absl::StatusOr<std::string> text = ReadFile(fs, MarkPath(member, mark));
+  if (absl::IsNotFound(text.status())) return std::nullopt;
+  if (!text.ok()) return "";
+  const size_t line_end = text->find('\n');
+  if (text->substr(0, line_end) != HexId(cluster_id)) return std::nullopt;
+  return line_end == std::string::npos ? "" : text->substr(line_end + 1);
 }
 
 bool HasDataMark(FileSystem& fs, const ServerConfig& config, uint64_t cluster_id, DataMark mark) {
-  const absl::StatusOr<std::string> text = ReadFile(fs, MarkPath(config, mark));
-  return text.ok() ? *text == HexId(cluster_id) : !absl::IsNotFound(text.status());
+  return ReadDataMark(fs, config.data_dir + "/member", cluster_id, mark).has_value();
 }
 
 absl::Status ClearDataMarks(FileSystem& fs, const ServerConfig& config) {

@@ -3,6 +3,9 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
 
 #include "absl/status/status.h"
 #include "base/file_system.h"
@@ -21,7 +24,12 @@ enum class DataMark : uint8_t {
 
 // Sets the mark durably. Returns the disk's error.
 absl::Status SetDataMark(FileSystem& fs, const ServerConfig& config, uint64_t cluster_id,
-                         DataMark mark);
+                         DataMark mark, std::string_view detail = {});
+
+// Returns the detail of a mark in `member`, the folder of that name in a data directory. Returns
+// nothing unless the mark is set for this cluster. A mark that cannot be read has an empty detail.
+std::optional<std::string> ReadDataMark(FileSystem& fs, const std::string& member,
+                                        uint64_t cluster_id, DataMark mark);
 
 // Returns true if the mark is set for this cluster, or exists and cannot be read.
 bool HasDataMark(FileSystem& fs, const ServerConfig& config, uint64_t cluster_id, DataMark mark);

@@ -45,11 +45,15 @@ absl::StatusOr<PeerUrls> CheckRecovery(const ServerConfig& config, const DataDir
                                        const MemberStorage& storage, JoinTransport& transport,
                                        EventLoop& loop) {
   const ClusterHistory own = LoadHistory(data_dir, storage).history();
-  const StoredMembership stored = ReadStoredMembership(data_dir.identity(), storage, {});
+  const etcdserverpb::MemberListResponse before = MembersBeforeRecovery(data_dir, storage);
   PeerUrls founding_urls = ToStrings(config.initial_advertise_peer_urls);
   std::ranges::copy(ToStrings(JoinUrlsOf(config).value()), std::back_inserter(founding_urls));
   std::set<std::string> urls(founding_urls.begin(), founding_urls.end());
-  for (const auto& [id, listed] : stored.urls) urls.insert(listed.begin(), listed.end());
+  std::vector<uint64_t> voters;
+  for (const etcdserverpb::Member& member : before.members()) {
+    urls.insert(member.peerurls().begin(), member.peerurls().end());
+    if (!member.islearner()) voters.push_back(member.id());
+  }
 
   ResponsesByUrl responses = LocateRunningMembers(urls, transport, loop);
   std::erase_if(responses, [&own](const auto& entry) {
@@ -57,25 +61,26 @@ absl::StatusOr<PeerUrls> CheckRecovery(const ServerConfig& config, const DataDir
     return !IsOfHistory(other, own) && !IsLaterCopy(other.history(), own);
   });
   // A majority that runs is about to elect a leader, for example because this member was the last.
-  const auto& voters = stored.configuration.voters;
-  const auto runs = [&responses](raft::NodeId voter) {
-    return std::ranges::any_of(responses, [voter](const auto& entry) {
-      return entry.second.member_id() == voter.value();
-    });
+  const auto runs = [&responses](uint64_t voter) {
+    return std::ranges::any_of(
+        responses, [voter](const auto& entry) { return entry.second.member_id() == voter; });
   };
   const bool has_quorum = std::ranges::count_if(voters, runs) > std::ssize(voters) / 2;
   const auto is_here = [&founding_urls](const etcdserverpb::Member& member) {
     return ShareAddress(member.peerurls(), founding_urls);
   };
   for (const auto& [url, other] : responses) {
-    if (!has_quorum && !other.process().has_leader()) continue;
+    // A later copy has other voters, so any of its members counts.
+    const bool is_later = !IsOfHistory(other, own);
+    const bool works = other.process().has_leader() || (has_quorum && !is_later);
+    if (!works && !is_later) continue;
     if (std::ranges::count(founding_urls, url) != 0 ||
         std::ranges::any_of(other.cluster().members(), is_here)) {
       return absl::FailedPreconditionError(fmt::format(
-          "--recover: cluster {} has a quorum at {}, so nothing was changed; remove the flag; to "
+          "--recover: cluster {} {} at {}, so nothing was changed; remove the flag; to "
           "replace that cluster, stop its members first; to rehearse, use another address and a "
           "--join without its members",
-          HexId(other.cluster().cluster_id()), url));
+          HexId(other.cluster().cluster_id()), works ? "has a quorum" : "has later data", url));
     }
   }
   return founding_urls;

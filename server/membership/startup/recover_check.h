@@ -15,7 +15,8 @@
 namespace conclave::server {
 
 // Returns the peer URLs on which the recovered cluster is founded. Fails if a working cluster with
-// this data has a member at one of them. Runs `loop` until all calls have ended.
+// this data, or a later copy of it, has a member at one of them. Runs `loop` until all calls have
+// ended.
 absl::StatusOr<std::vector<std::string>> CheckRecovery(const ServerConfig& config,
                                                        const DataDir& data_dir,
                                                        const MemberStorage& storage,

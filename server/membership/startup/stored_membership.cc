@@ -4,6 +4,7 @@
 #include <string_view>
 
 #include "kvstore/command.h"
+#include "server/membership/startup/data_marks.h"
 #include "server/stages/unapplied_members.h"
 
 namespace conclave::server {
@@ -65,6 +66,27 @@ StoredMembership ReadStoredMembership(const Identity& identity, const MemberStor
     }
   }
   return stored;
+}
+
+etcdserverpb::MemberListResponse MembersBeforeRecovery(const DataDir& data_dir,
+                                                       const MemberStorage& storage) {
+  const std::string marked = ReadDataMark(*storage.file_system, data_dir.member(),
+                                          data_dir.identity().cluster_id, DataMark::kRecovering)
+                                 .value_or("");
+  if (etcdserverpb::MemberListResponse kept; !marked.empty() && kept.ParseFromString(marked)) {
+    return kept;
+  }
+  StoredMembership stored = ReadStoredMembership(data_dir.identity(), storage, {});
+  const auto& voters = stored.configuration.voters;
+  for (const raft::NodeId voter : voters) stored.urls.try_emplace(voter);
+  etcdserverpb::MemberListResponse list;
+  for (const auto& [id, urls] : stored.urls) {
+    etcdserverpb::Member& member = *list.add_members();
+    member.set_id(id.value());
+    member.mutable_peerurls()->Add(urls.begin(), urls.end());
+    member.set_islearner(std::ranges::count(voters, id) == 0);
+  }
+  return list;
 }
 
 }  // namespace conclave::server

@@ -9,6 +9,7 @@
 
 #include "kvstore/proto/rpc.pb.h"
 #include "raft/core/configuration.h"
+#include "server/bootstrap/data_dir.h"
 #include "server/bootstrap/identity.h"
 #include "server/stages/member_storage.h"
 
@@ -33,5 +34,10 @@ struct StoredMembership {
 // Returns the membership at the end of the log. Call it before a node takes `storage.recovered`.
 StoredMembership ReadStoredMembership(const Identity& identity, const MemberStorage& storage,
                                       const std::vector<InitialMember>& last_members);
+
+// Returns the members that a recovery leaves; all but the voters count as learners. The recovery
+// removes them from the log, so it keeps this message in its DataMark::kRecovering. Blocks.
+etcdserverpb::MemberListResponse MembersBeforeRecovery(const DataDir& data_dir,
+                                                       const MemberStorage& storage);
 
 }  // namespace conclave::server
