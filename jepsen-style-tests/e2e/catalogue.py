@@ -154,7 +154,7 @@ add("forming_load", "e2e load", "e2e.forming.under_load", f"{CTL} conclave-chaos
 add("forming_first_start", "e2e", "e2e.forming.first_start_test", CTL)
 add("forming_resize", "e2e", "e2e.forming.resize_test", f"{CTL} conclave-links libconclave_faults.so")
 add("forming_history", "e2e", "e2e.forming.history_test", f"{CTL} conclave-backup conclave-snapshot", arguments="-k Static")
-add("forming_leftovers", "e2e", "e2e.forming.leftovers_test", f"{CTL} conclave-snapshot", arguments="-k old_rehearsal -k intact_member")
+add("forming_leftovers", "e2e", "e2e.forming.leftovers_test", f"{CTL} conclave-snapshot conclave-links libconclave_faults.so", arguments="-k old_rehearsal -k intact_member")
 add_variant("forming_leftovers_full", "e2e full", "forming_leftovers", arguments="", without="forming_leftovers")
 add_variant("forming_history_full", "e2e full", "forming_history", arguments="", without="forming_history")
 add("containment", "e2e load", "e2e.faults.containment_test", f"{CTL} conclave-links libconclave_faults.so", "protoc")

@@ -219,6 +219,22 @@ class InterruptedRecoveryTest(unittest.TestCase):
             survivor.kill()
             self.assertNotIn("an interrupted recovery", dry_run(survivor))
 
+    def test_a_recovery_fails_beside_a_majority_with_a_voter_that_it_does_not_know(self):
+        with Nodes(4, links=True) as nodes:
+            survivor, known, lost = form(nodes)
+            newer = nodes[3]
+            cluster_id, member_id = survivor.ids()
+            nodes.remove(survivor, stop=True)
+            nodes.start([newer])
+            nodes.wait_voters([known, lost, newer])
+            lost.kill()
+            nodes.faults.cut(known, newer)
+            for node in (known, newer):
+                node.wait(lambda node=node: metric(node, "etcd_server_has_leader") == "0", "the loss of its leader")
+            survivor.cluster_flags = [*join_flags(list(nodes)), "--join-insecure", f"--recover={cluster_id:x}:{member_id:x}"]
+            survivor.start()
+            expect_exit(survivor, "has a quorum")
+
     def test_a_repeated_recovery_fails_beside_its_successor_without_a_leader(self):
         with Nodes(3) as nodes:
             survivor, *others = form(nodes)

@@ -39,6 +39,24 @@ ResponsesByUrl LocateRunningMembers(const std::set<std::string>& urls, JoinTrans
   return responses;
 }
 
+std::set<uint64_t> VotersOf(
+    const google::protobuf::RepeatedPtrField<etcdserverpb::Member>& members) {
+  std::set<uint64_t> voters;
+  for (const etcdserverpb::Member& member : members) {
+    if (!member.islearner()) voters.insert(member.id());
+  }
+  return voters;
+}
+
+// A majority that runs is about to elect a leader.
+bool MajorityRuns(const std::set<uint64_t>& voters, const ResponsesByUrl& responses) {
+  const auto runs = [&responses](uint64_t voter) {
+    return std::ranges::any_of(
+        responses, [voter](const auto& entry) { return entry.second.member_id() == voter; });
+  };
+  return std::ranges::count_if(voters, runs) > std::ssize(voters) / 2;
+}
+
 }  // namespace
 
 absl::StatusOr<PeerUrls> CheckRecovery(const ServerConfig& config, const DataDir& data_dir,
@@ -49,10 +67,8 @@ absl::StatusOr<PeerUrls> CheckRecovery(const ServerConfig& config, const DataDir
   PeerUrls founding_urls = ToStrings(config.initial_advertise_peer_urls);
   std::ranges::copy(ToStrings(JoinUrlsOf(config).value()), std::back_inserter(founding_urls));
   std::set<std::string> urls(founding_urls.begin(), founding_urls.end());
-  std::vector<uint64_t> voters;
   for (const etcdserverpb::Member& member : before.members()) {
     urls.insert(member.peerurls().begin(), member.peerurls().end());
-    if (!member.islearner()) voters.push_back(member.id());
   }
 
   ResponsesByUrl responses = LocateRunningMembers(urls, transport, loop);
@@ -60,19 +76,17 @@ absl::StatusOr<PeerUrls> CheckRecovery(const ServerConfig& config, const DataDir
     const peerpb::JoinResponse& other = entry.second;
     return !IsOfHistory(other, own) && !IsLaterCopy(other.history(), own);
   });
-  // A majority that runs is about to elect a leader, for example because this member was the last.
-  const auto runs = [&responses](uint64_t voter) {
-    return std::ranges::any_of(
-        responses, [voter](const auto& entry) { return entry.second.member_id() == voter; });
-  };
-  const bool has_quorum = std::ranges::count_if(voters, runs) > std::ssize(voters) / 2;
+  const bool has_quorum = MajorityRuns(VotersOf(before.members()), responses);
   const auto is_here = [&founding_urls](const etcdserverpb::Member& member) {
     return ShareAddress(member.peerurls(), founding_urls);
   };
   for (const auto& [url, other] : responses) {
     // A later copy has other voters, so any of its members counts.
     const bool is_later = !IsOfHistory(other, own);
-    const bool works = other.process().has_leader() || (has_quorum && !is_later);
+    // The responder may know newer voters. An only voter would lead, so such a list is outdated.
+    const std::set<uint64_t> listed = VotersOf(other.cluster().members());
+    const bool works = other.process().has_leader() || (has_quorum && !is_later) ||
+                       (listed.size() > 1 && MajorityRuns(listed, responses));
     if (!works && !is_later) continue;
     if (std::ranges::count(founding_urls, url) != 0 ||
         std::ranges::any_of(other.cluster().members(), is_here)) {
