@@ -43,12 +43,15 @@ PeerClaim DecodeClaim(std::string_view bytes) {
 
 // A leader has every entry of its own term, so a later one is from an earlier use of that term. The
 // leader has no entry to show against it before its next write, and returns a mark that none has.
-std::optional<CommitMark> DenyUnwritten(const raft::CoreState& state, const CommitMark& peers) {
-  if (state.leader() == nullptr || peers.term != state.term ||
-      peers.index <= state.log.last_index() || SEEDED_BUG(kEqualTermsTrusted)) {
-    return std::nullopt;
-  }
-  return CommitMark{.index = peers.index, .term = peers.term, .digest = kDigestOfNoEntry};
+std::optional<CommitMark> DenyUnwritten(const raft::CoreState& state,
+                                        const std::vector<CommitMark>& peers) {
+  if (state.leader() == nullptr || SEEDED_BUG(kEqualTermsTrusted)) return std::nullopt;
+  // The peer may also have marks of later terms.
+  const auto last = std::find_if(peers.rbegin(), peers.rend(), [&state](const CommitMark& mark) {
+    return mark.term == state.term;
+  });
+  if (last == peers.rend() || last->index <= state.log.last_index()) return std::nullopt;
+  return CommitMark{.index = last->index, .term = last->term, .digest = kDigestOfNoEntry};
 }
 
 }  // namespace
@@ -98,7 +101,7 @@ std::string RollbackGuard::Admit(raft::NodeId peer, std::string_view bytes) {
   if (claim.marks.empty() || IgnoresContradictions()) return "";
   Observe();
   auto witness = marks_.FindContradiction(claim.marks, core_->state().log);
-  if (!witness.has_value()) witness = DenyUnwritten(core_->state(), claim.marks.back());
+  if (!witness.has_value()) witness = DenyUnwritten(core_->state(), claim.marks);
   const raft::NodeId leader = core_->state().LeaderId();
   if (!witness.has_value()) {
     // Another leader either has that commit or stops the peer, whose mark would then block votes.

@@ -280,9 +280,22 @@ class RollbackTest(unittest.TestCase):
             self.assertEqual(nodes.ctl("get", "k"), "k\nonly-copy\n")
 
     def test_a_member_stops_beside_a_majority_that_has_not_written_yet(self):
+        self.return_before_a_write(has_later_term=False)
+
+    def test_it_also_stops_if_it_has_seen_a_later_term(self):
+        self.return_before_a_write(has_later_term=True)
+
+    def return_before_a_write(self, has_later_term):
         with Nodes(3) as nodes:
-            intact, *pair = form(nodes)
+            form(nodes)
             take_images(nodes)
+            leader = nodes.leader()
+            intact = next(node for node in nodes if node is not leader)
+            pair = [node for node in nodes if node is not intact]
+            if has_later_term:
+                term = marked_term(intact)
+                self.assertEqual(leader.terminate(), 0)
+                intact.wait(lambda: marked_term(intact) > term, "a commit mark of the next term")
             self.assertEqual(intact.terminate(), 0)
             kill_all(pair)
             for node in pair:
