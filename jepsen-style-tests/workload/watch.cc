@@ -246,7 +246,10 @@ void Watch::Resume(WatchClient& client, Watcher& watcher) {
 void Watch::AddWatcher(WatchClient& client) {
   Watcher& watcher = client.watchers.emplace_back();
   watcher.history.id = ++watchers_;
-  Attempt(client, watcher, DrawRequest(client.session->random()));
+  WatchCreateRequest request = DrawRequest(client.session->random());
+  // Both filters leave no event, and a run without events proves nothing.
+  if (client.watchers.size() == 1 && request.filters_size() == 2) request.clear_filters();
+  Attempt(client, watcher, std::move(request));
 }
 
 void Watch::Attempt(WatchClient& client, Watcher& watcher, WatchCreateRequest request) {
