@@ -80,6 +80,9 @@ NodeOptions NodeOptionsOf(const ServerConfig& config, const DataDir& data_dir, u
   SnapshotSourceOptions& source = options.snapshot_source;
   source.held_back_bytes_max = std::min<uint64_t>(source.held_back_bytes_max, memory / 4);
   source.held_back_bytes_floor = 16 << 20;
+  source.hurried_chunk_bytes_max = 8 << 20;
+  options.rebuild.held_bytes_max = source.held_back_bytes_max;
+  source.held_back_bytes_ceiling = options.rebuild.held_bytes_ceiling = memory / 4;
   source.bytes_per_second = static_cast<uint64_t>(config.snapshot_send_bytes_per_second);
   options.log_keeper.entries_max = static_cast<uint64_t>(config.snapshot_count);
   options.apply.slow_after = config.warning_apply_duration;

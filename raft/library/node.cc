@@ -14,6 +14,7 @@
 
 #include "base/check.h"
 #include "base/net/address.h"
+#include "base/net/container_limits.h"
 #include "base/posix_clock.h"
 #include "base/posix_executor.h"
 #include "base/posix_file_system.h"
@@ -112,6 +113,9 @@ class Node::Impl {
   explicit Impl(Options options) : options_(std::move(options)) {
     apply_thread_ = RunOn(*apply_, [] { return std::this_thread::get_id(); });
     host_.replica.seed = RandomSeed();
+    server::SnapshotSourceOptions& source = host_.replica.snapshot_source;
+    source.hurried_chunk_bytes_max = 8 << 20;
+    source.held_back_bytes_ceiling = server::UsableMemory(server::ReadMemoryLimit()) / 4;
   }
   ~Impl() { Stop(); }
 

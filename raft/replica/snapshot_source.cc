@@ -9,7 +9,7 @@
 #include "base/probe.h"
 #include "base/seeded_bug.h"
 #include "base/text.h"
-#include "raft/replica/transfer_time.h"
+#include "raft/replica/transfer_limits.h"
 
 namespace conclave::server {
 
@@ -23,6 +23,9 @@ constexpr size_t kMarksMax = 256;                 // in held_back_bytes_max, eve
 // alive and leaves the bandwidth to the voter.
 constexpr Duration kReplicaChunkPause = Milliseconds(500);
 constexpr Duration kFetchingFor = Seconds(1);  // after a request
+
+// A larger chunk delays the other messages on its link, so it should take at most about a second.
+constexpr Duration kQuickChunk = Milliseconds(500);
 
 absl::Status SessionIsOver() { return absl::NotFoundError("unknown snapshot session"); }
 
@@ -141,6 +144,15 @@ Instant SnapshotSource::ReserveRate() {
   return at;
 }
 
+void SnapshotSource::ChooseChunkSize(Session& session, bool hurries) const {
+  const Duration round = lane_->Now() - std::exchange(session.last_read, lane_->Now());
+  size_t bytes = session.chunk_bytes;
+  if (round < kQuickChunk) bytes *= 2;
+  if (!hurries || round > 2 * kQuickChunk) bytes = 0;
+  session.chunk_bytes =
+      std::max(options_.chunk_bytes, std::min(bytes, options_.hurried_chunk_bytes_max));
+}
+
 void SnapshotSource::ReadSoon(raft::NodeId member, Session& session) {
   session.reading = true;
   const bool hurries = HeldBackBytes(session) > HeldBackBytesMax(session) / 2;
@@ -151,6 +163,7 @@ void SnapshotSource::ReadSoon(raft::NodeId member, Session& session) {
   };
   const bool yields =
       observer_.is_read_replica(member) && std::ranges::any_of(sessions_, is_fetching_voter);
+  ChooseChunkSize(session, hurries && !yields);
   const Instant at = yields ? now + kReplicaChunkPause : hurries ? now : ReserveRate();
   if (at <= lane_->Now()) return StartRead(member, session.id);
   SIM_REACHED("snapshot.source.rate_limited");
@@ -164,7 +177,7 @@ void SnapshotSource::StartRead(raft::NodeId member, uint64_t id) {
   if (session == nullptr || session->view == nullptr) return;
   background_->Post([this, alive = alive_, lane = lane_, view = session->view, member, id,
                      after_key = session->question->after_key,
-                     bytes = options_.chunk_bytes]() mutable {
+                     bytes = session->chunk_bytes]() mutable {
     absl::StatusOr<std::string> chunk = view->Read(after_key, bytes);
     view = nullptr;  // here, not with the answer on the raft lane
     lane->Post([this, alive, member, id, after_key, chunk = std::move(chunk)]() mutable {
@@ -187,6 +200,7 @@ void SnapshotSource::OnRead(raft::NodeId member, uint64_t id, const std::string&
   if (session->question->after_key != after_key) return ReadSoon(member, *session);
   if (SEEDED_BUG(kSnapshotPositionLate)) session->start = Position().value_or(session->start);
   stats_.bytes += chunk.size();
+  session->sent_bytes += chunk.size();
   PeerCalls::Answer answer = std::move(session->question->answer);
   session->question.reset();
   answer(EncodeSnapshotChunkAnswer(
@@ -207,6 +221,11 @@ uint64_t SnapshotSource::HeldBackBytesMax(const Session& session) const {
   return std::min<uint64_t>(useful, options_.held_back_bytes_max);
 }
 
+bool SnapshotSource::HoldsBackTooMuch(const Session& session) const {
+  return HeldBackBytes(session) > TransferLogMax(HeldBackBytesMax(session), session.sent_bytes,
+                                                 options_.held_back_bytes_ceiling);
+}
+
 void SnapshotSource::OnApplied(raft::LogIndex last, size_t bytes) {
   applied_bytes_ += bytes;
   const uint64_t marked = marks_.empty() ? 0 : marks_.back().bytes;
@@ -214,7 +233,7 @@ void SnapshotSource::OnApplied(raft::LogIndex last, size_t bytes) {
     marks_.push_back({last, applied_bytes_});
   }
   for (auto it = sessions_.begin(); it != sessions_.end();) {
-    const bool holds_back_too_much = HeldBackBytes(it->second) > HeldBackBytesMax(it->second);
+    const bool holds_back_too_much = HoldsBackTooMuch(it->second);
     if (holds_back_too_much) SIM_REACHED("snapshot.source.held_back_too_much");
     it = holds_back_too_much
              ? End(it, "the transfer keeps too much of the log from being compacted")

@@ -26,18 +26,23 @@ namespace conclave::server {
 
 struct SnapshotSourceOptions {
   size_t chunk_bytes = 512 << 10;
+  // One chunk travels per round trip, which a distant member's log would outgrow. So the chunks of
+  // a session that hurries double up to this size, while each arrives quickly.
+  size_t hurried_chunk_bytes_max = 0;
   // To all members together, but for a session that holds back more than half of what it may: it
   // would rather be over in time than be no burden.
   uint64_t bytes_per_second = 64 << 20;
   size_t sessions_max = 4;           // that read; one for each member, beyond it a member waits
   Duration idle_max = Seconds(60);   // since the last question, or progress after the last one
-  Duration age_max = Seconds(3600);  // grows with the snapshot's size (transfer_time.h)
+  Duration age_max = Seconds(3600);  // grows with the snapshot's size (transfer_limits.h)
   // Log that a session holds back, which is in memory: what was applied after the entry that its
   // member has got to. Beyond it the session is given up.
   size_t held_back_bytes_max = 512 << 20;
   // After 10 s, the limit falls to four times the snapshot's size, but not below this. A new
   // snapshot is then much cheaper than the log.
   size_t held_back_bytes_floor = SIZE_MAX;
+  // Both limits rise to the bytes that the session has sent, but not above this.
+  size_t held_back_bytes_ceiling = 0;
 };
 
 struct SnapshotSourceStats {
@@ -95,8 +100,11 @@ class SnapshotSource {
     raft::LogIndex held_from;      // the log after it is kept for the member
     uint64_t bytes_held_from = 0;  // applied_bytes_ there, or a little before
     uint64_t total_bytes = 0;
+    uint64_t sent_bytes = 0;
     Instant begun;
     Instant used;
+    Instant last_read;       // when the previous chunk was requested
+    size_t chunk_bytes = 0;  // of the present chunk
     // Null once the member holds the state, and needs but the log.
     std::shared_ptr<OutgoingSnapshot> view;
     // The member's log has been further from the start: it replaces a state that is wrong
@@ -119,9 +127,12 @@ class SnapshotSource {
   uint64_t HeldBackBytes(const Session& session) const {
     return applied_bytes_ - session.bytes_held_from;
   }
+  // Returns the limit for a session that has sent nothing.
   uint64_t HeldBackBytesMax(const Session& session) const;
+  bool HoldsBackTooMuch(const Session& session) const;
   // When a chunk more may leave.
   Instant ReserveRate();
+  void ChooseChunkSize(Session& session, bool hurries) const;
   void ReadSoon(raft::NodeId member, Session& session);
   void StartRead(raft::NodeId member, uint64_t id);
   void OnRead(raft::NodeId member, uint64_t id, const std::string& after_key, std::string chunk);
@@ -147,7 +158,7 @@ class SnapshotSource {
   Sessions sessions_;
   Instant rate_free_at_;  // what has left until now is paid for then
   uint64_t applied_bytes_ = 0;
-  std::deque<Mark> marks_;  // ascending, kMarksMax and a few; none without a session
+  std::deque<Mark> marks_;  // ascending, kMarksMax per held_back_bytes_max; none without a session
   std::optional<raft::LogIndex> told_held_;
   TimerId timer_ = 0;
   SnapshotSourceStats stats_;

@@ -172,6 +172,47 @@ TEST_F(IntegrityTest, AnAlarmRaisedByHandStopsTheWholeCluster) {
 }
 
 // A member that stays wrong.
+// The snapshot has 400 KB and moves at 80 KB/s. The entries that wait meanwhile exceed the base limit.
+class RepairUnderWritesTest : public IntegrityTest {
+ protected:
+  RepairUnderWritesTest() : IntegrityTest(3, Options()) {
+    for (int i = 0; i < 100; ++i) {
+      EXPECT_TRUE(Put(leader(), "filler" + std::to_string(i), std::string(2000, 'f')).ok());
+    }
+  }
+  static NodeOptions Options() {
+    NodeOptions options;
+    options.snapshot_source.chunk_bytes = 2000;
+    options.snapshot_source.bytes_per_second = 80'000;
+    options.rebuild.held_bytes_max = 5000;
+    options.rebuild.held_bytes_ceiling = 1 << 20;
+    return options;
+  }
+
+  // Writes 20 values a second for 10 s. Returns the transfers of the repaired member.
+  SnapshotFetcherStats RepairWhileWriting(size_t value_bytes) {
+    const size_t odd = follower();
+    Diverge(odd);
+    for (int i = 0; i < 200; ++i) {
+      EXPECT_TRUE(Put(leader(), "load", std::string(value_bytes, 'v')).ok());
+    }
+    return cluster_.node(odd).stats().snapshots_fetched;
+  }
+};
+
+TEST_F(RepairUnderWritesTest, ATransferThatIsFasterThanTheWritesFinishes) {
+  const SnapshotFetcherStats transfers = RepairWhileWriting(500);
+  EXPECT_EQ(transfers.begun, 1u);
+  EXPECT_EQ(transfers.installed, 1u);
+  ExpectAllSound();
+}
+
+TEST_F(RepairUnderWritesTest, ATransferThatIsSlowerThanTheWritesRestarts) {
+  const SnapshotFetcherStats transfers = RepairWhileWriting(8000);
+  EXPECT_GT(transfers.begun, 1u);
+  EXPECT_EQ(transfers.installed, 0u);
+}
+
 class FencedMemberTest : public IntegrityTest {
  protected:
   FencedMemberTest() : IntegrityTest(3, Options()) {

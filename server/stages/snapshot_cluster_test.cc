@@ -292,6 +292,45 @@ TEST_F(SnapshotClusterTest, SessionThatHoldsBackTooMuchIsGivenUp) {
   ExpectEqualMembers();
 }
 
+// The snapshot has 120 KB and moves at 20 KB/s. The log that accumulates meanwhile exceeds the base
+// limit many times.
+class SnapshotUnderWritesTest : public SnapshotClusterTest {
+ protected:
+  void FetchWhileWriting(Duration between_writes, size_t ceiling) {
+    NodeOptions options = SmallLogs();
+    options.snapshot_source.held_back_bytes_max = 2000;
+    options.snapshot_source.held_back_bytes_ceiling = ceiling;
+    Start(8, options, /*background=*/Milliseconds(10));
+    Write(leader_, 700);
+    LeaveBehind();
+    cluster_->Heal();
+    ASSERT_TRUE(RunUntilFetchedBytes(400));
+    while (fetched().installed == 0 && fetched().failed == 0) {
+      Write(leader_, 1);
+      cluster_->Run(between_writes);
+    }
+  }
+};
+
+TEST_F(SnapshotUnderWritesTest, ATransferThatIsFasterThanTheWritesFinishes) {
+  FetchWhileWriting(Milliseconds(20), 1 << 20);
+  EXPECT_EQ(fetched().begun, 1u);
+  EXPECT_EQ(fetched().installed, 1u);
+  ExpectEqualMembers();
+}
+
+TEST_F(SnapshotUnderWritesTest, ATransferThatIsSlowerThanTheWritesIsAborted) {
+  FetchWhileWriting(Milliseconds(1), 1 << 20);
+  EXPECT_EQ(fetched().installed, 0u);
+  EXPECT_EQ(cluster_->node(leader_).stats().snapshots_sent.failed, 1u);
+}
+
+TEST_F(SnapshotUnderWritesTest, AFastTransferIsAbortedAtTheMemoryLimit) {
+  FetchWhileWriting(Milliseconds(20), 10'000);
+  EXPECT_EQ(fetched().installed, 0u);
+  EXPECT_EQ(cluster_->node(leader_).stats().snapshots_sent.failed, 1u);
+}
+
 TEST_F(SnapshotClusterTest, WritesElsewhereDoNotWait) {
   Start(9, SmallLogs(), /*background=*/Milliseconds(50));
   LeaveBehind();

@@ -494,6 +494,41 @@ TEST_F(SlowSourceTest, HurriesWhenItHoldsBackMuch) {
   EXPECT_TRUE(AskNow({.member = kMember, .session = session}).ok());
 }
 
+class GrowingChunksTest : public SnapshotSourceTest {
+ protected:
+  GrowingChunksTest()
+      : SnapshotSourceTest(
+            {.chunk_bytes = 300, .hurried_chunk_bytes_max = 2400, .held_back_bytes_max = 10'000}) {}
+
+  // Returns the size of the last of several chunks.
+  size_t ChunkAfterRounds(Duration round) {
+    size_t bytes = 0;
+    for (int i = 0; i < 6; ++i) {
+      Advance(round);
+      bytes = AskNow({.member = kMember, .session = session_})->chunk.size();
+    }
+    return bytes;
+  }
+  void RetainMuch() { source_->OnApplied(LogIndex(kEntries + 1), 5001); }
+
+  const uint64_t session_ = Begin();
+};
+
+TEST_F(GrowingChunksTest, ADistantMemberGetsLargerChunksOnlyWhenTheLogPilesUp) {
+  EXPECT_LT(ChunkAfterRounds(Milliseconds(300)), 600u);
+  RetainMuch();
+  const size_t hurried = ChunkAfterRounds(Milliseconds(300));
+  EXPECT_GT(hurried, 2000u);
+  EXPECT_LT(hurried, 3000u);
+}
+
+TEST_F(GrowingChunksTest, ANarrowLinkGetsSmallChunks) {
+  RetainMuch();
+  EXPECT_LT(ChunkAfterRounds(Milliseconds(600)), 600u);
+  ASSERT_GT(ChunkAfterRounds(Milliseconds(100)), 2000u);
+  EXPECT_LT(ChunkAfterRounds(Seconds(2)), 600u);
+}
+
 class SnapshotFloorTest : public SnapshotSourceTest {
  protected:
   SnapshotFloorTest() : SnapshotSourceTest({.chunk_bytes = 300, .held_back_bytes_floor = 1}) {}

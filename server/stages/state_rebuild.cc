@@ -5,6 +5,7 @@
 
 #include "base/probe.h"
 #include "base/seeded_bug.h"
+#include "raft/replica/transfer_limits.h"
 
 namespace conclave::server {
 
@@ -62,7 +63,10 @@ void StateRebuild::Try() {
     Try();
   });
   if (installing_) return;
-  if (apply_->held_bytes() > options_.held_bytes_max) {
+  const SnapshotFetcherStats& transfer = fetcher_->stats();
+  const uint64_t fetched = transfer.under_way ? transfer.bytes_now : 0;
+  if (apply_->held_bytes() >
+      TransferLogMax(options_.held_bytes_max, fetched, options_.held_bytes_ceiling)) {
     SIM_REACHED("integrity.rebuild_held_too_much");
     if (!lost_through_) return apply_->Release();
     lost_through_ = *apply_->given();

@@ -22,6 +22,8 @@ struct StateRebuildOptions {
   // applied to the wrong state all the same, or, if there is none, are left to the state that
   // comes, which must have them then.
   size_t held_bytes_max = 512 << 20;
+  // The limit rises to the bytes that the transfer has fetched, but not above this.
+  size_t held_bytes_ceiling = 0;
 };
 
 class StateRebuild {

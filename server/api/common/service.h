@@ -45,7 +45,7 @@ struct SnapshotOptions {
   size_t served_max = 2;  // at a time
   size_t piece_bytes = 256 << 10;
   uint64_t bytes_per_second = 64 << 20;  // of each
-  // Grows with the size of the store (raft/replica/transfer_time.h).
+  // Grows with the size of the store (raft/replica/transfer_limits.h).
   Duration age_max = Seconds(3600);
 };
 

@@ -15,7 +15,7 @@
 #include "base/probe.h"
 #include "base/seeded_bug.h"
 #include "kvstore/errors.h"
-#include "raft/replica/transfer_time.h"
+#include "raft/replica/transfer_limits.h"
 #include "server/api/common/paced_answer.h"
 #include "server/api/common/service.h"
 #include "server/api/maintenance/snapshot_stream.h"
