@@ -47,12 +47,13 @@ typedef enum conclave_status {
 typedef struct conclave_lead_options {
   int64_t ttl_ms;                     // the time until a lost host is replaced; 10 s by default
   const char* value;                  // the value that observers see; the host name by default
-  bool fast_failover;                 // hands the leadership over as soon as this process dies
+  bool fast_failover;                 // hands over once this process and its forks are dead
   int64_t failover_delay_ms;          // the time between that death and the handover
   const char *endpoints, *certs_dir;  // these override conclavectl's variables and context
   const char *user, *password;        // so do these, and they appear on no command line
   const char* const* env;             // further NAME=VALUE for conclavectl, ending with NULL
   const char* program;  // by default the variable CONCLAVECTL, or else conclavectl in PATH
+  int64_t watchdog_ms;  // works as a call of conclave_lead_reset_watchdog at each election
 } conclave_lead_options;
 
 // ---- The implementation of docs/reference/api.md. Names with cvl_ are private. ----
@@ -67,6 +68,8 @@ typedef struct conclave_lead_options {
 #ifndef _GNU_SOURCE
 extern char** environ;
 #endif
+
+#define CVL_WATCHDOG_MS_MAX INT64_C(1000000000000)
 
 // Weak, so that all source files of a program share it.
 __attribute__((weak)) __thread char cvl_error[512];
@@ -90,7 +93,7 @@ typedef struct cvl_term {
 
 typedef struct conclave_lead {
   pid_t owner;
-  int64_t ttl_ms;
+  int64_t ttl_ms, watchdog_ms;
   char *argv[16], **env;
   int wake;       // an eventfd that interrupts the thread's poll
   int cancelled;  // atomic
@@ -216,13 +219,13 @@ static inline void cvl_handle(conclave_lead* lead, char* line) {
     cvl_abort(term, *line ? cvl_text(&line) : "conclavectl failed");
   } else if (!term->version) {
     term->version = strcmp(kind, "ready") == 0 ? cvl_number(&line) : -1;
-    if (term->version < 1 || term->version > 2) cvl_abort(term, "expected protocol version 1 or 2");
+    if (term->version < 1 || term->version > 3) cvl_abort(term, "expected protocol version 1 to 3");
   } else if (strcmp(kind, "record") == 0) {
     const int file = open(cvl_text(&line), O_RDWR | O_CLOEXEC);
     term->record = mmap(CVL_NULL, 1, PROT_NONE, MAP_SHARED, file, 0);
     if (file >= 0 && close(file) == 0 && term->record != MAP_FAILED) cvl_send(lead, "mapped\n");
   } else if (strcmp(kind, "ping") == 0 && !cvl_expiring(term)) {
-    cvl_send(lead, cvl_cancelled(lead) && term->version == 2 ? "finishing\n" : "pong\n");
+    cvl_send(lead, cvl_cancelled(lead) && term->version >= 2 ? "finishing\n" : "pong\n");
   } else if (strcmp(kind, "leading") == 0 && !cvl_expiring(term)) {
     const int64_t token = cvl_number(&line);
     term->stop_at = cvl_number(&line);
@@ -308,6 +311,8 @@ static inline int cvl_start(conclave_lead* lead) {
   cvl_term* term = &lead->term;
   cvl_clear(term);
   cvl_send(lead, lead->members);
+  term->watchdog_ms = lead->watchdog_ms;
+  term->watchdog_due = lead->watchdog_ms > 0;  // the child arms it at the election
   int ends[2];
   if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0) return errno;
   term->socket = cvl_above_standard_streams(ends[0]);
@@ -333,21 +338,30 @@ static inline int cvl_start(conclave_lead* lead) {
   return error;
 }
 
-// Resigns, and kills a child that does not exit in time. The caller holds the mutex.
-static inline void cvl_finish(conclave_lead* lead) {
+static inline void cvl_unmap(cvl_term* term) {
+  if (term->record && term->record != MAP_FAILED) munmap(term->record, 1);
+  term->record = CVL_NULL;
+}
+
+// Sends the term's last lines, and kills a child that does not exit in time. Needs the mutex.
+static inline void cvl_end(conclave_lead* lead, const char* lines, int64_t timeout_ms) {
   cvl_term* term = &lead->term;
   if (!lead->running) return;
   term->ended = true;
-  cvl_send(lead, "resign\n");
-  const int64_t limit = cvl_after(lead->ttl_ms > 5000 ? lead->ttl_ms / 5 : 1000);
+  cvl_send(lead, lines);
+  const int64_t limit = cvl_after(timeout_ms);
   while (!term->exited && cvl_sleep(lead, limit)) continue;
   if (!term->exited) kill(term->pid, SIGKILL);
   shutdown(term->socket, SHUT_RDWR);
   while (!term->exited || lead->requesting) cvl_sleep(lead, CONCLAVE_FOREVER);
   pthread_join(lead->thread, CVL_NULL);
   close(term->socket);
-  if (term->record && term->record != MAP_FAILED) munmap(term->record, 1);
+  cvl_unmap(term);
   lead->running = false;
+}
+
+static inline void cvl_finish(conclave_lead* lead) {
+  cvl_end(lead, "resign\n", lead->ttl_ms > 5000 ? lead->ttl_ms / 5 : 1000);
 }
 
 // Appends `prefix` and `text` as one string to a list with spare capacity, unless `text` is NULL.
@@ -383,7 +397,7 @@ static inline bool cvl_configure(conclave_lead* lead, const char* name,
   while (environ && environ[inherited]) ++inherited;
   list = lead->env = CVL_CAST(char**, calloc(given + inherited + 5, sizeof(char*)));
   ok = ok && list && cvl_add(list, "ETCDCTL_USER=", options->user);
-  ok = ok && cvl_add(list, "CONCLAVE_ELECTION_PROTOCOL=", "2");
+  ok = ok && cvl_add(list, "CONCLAVE_ELECTION_PROTOCOL=", "3");
   ok = ok && cvl_add(list, "ETCDCTL_PASSWORD=", options->password);
   ok = ok && cvl_add(list, "ETCDCTL_AUTH_JWT_TOKEN=", options->user ? "" : CVL_NULL);
   for (size_t i = 0; ok && i < given + inherited; ++i) {
@@ -455,6 +469,15 @@ static inline void conclave_lead_resign(conclave_lead* lead) {
   pthread_mutex_unlock(&lead->mutex);
 }
 
+// Ends the term as a crash would, after work that has failed midway. The next candidate leads after
+// the failover delay and the exit of forked processes. Blocks until then, for the TTL at most.
+static inline void conclave_lead_abandon(conclave_lead* lead) {
+  if (!cvl_lock(lead)) return;
+  cvl_unmap(&lead->term);
+  cvl_end(lead, "unmapped\ncrashed\n", lead->ttl_ms);
+  pthread_mutex_unlock(&lead->mutex);
+}
+
 // Resigns and frees the candidate, which may be NULL. No thread or signal handler may still use it.
 static inline void conclave_lead_free(conclave_lead* lead) {
   if (!lead || lead->owner != getpid()) return;  // fork may have copied a half-changed state
@@ -478,6 +501,7 @@ static inline conclave_lead* conclave_lead_new(const char* name,
   if (!lead) return CVL_FAIL(CVL_NULL, "out of memory");
   lead->owner = getpid();
   lead->ttl_ms = options->ttl_ms ? options->ttl_ms : 10000;
+  lead->watchdog_ms = cvl_min(options->watchdog_ms, CVL_WATCHDOG_MS_MAX);
   pthread_condattr_t attributes;
   pthread_condattr_init(&attributes);
   pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC);
@@ -540,14 +564,14 @@ static inline bool conclave_lead_wait(conclave_lead* lead, int64_t timeout_ms) {
   return stop;
 }
 
-// Returns true once you must finish your work and resign. After cancel, renewals continue for 30 s.
+// Returns true once you must finish your work and resign. A shutdown or step-down has 30 s.
 static inline bool conclave_lead_should_stop(conclave_lead* l) { return conclave_lead_wait(l, 0); }
 
 // Sets should_stop and lets the lease expire unless it is called again in time. 0 turns that off.
 static inline void conclave_lead_reset_watchdog(conclave_lead* lead, int64_t timeout_ms) {
   if (!cvl_lock(lead)) return;
   if (!lead->term.watchdog_due) eventfd_write(lead->wake, 1);
-  lead->term.watchdog_ms = timeout_ms < 0 ? 1 : cvl_min(timeout_ms, INT64_C(1000000000000));
+  lead->term.watchdog_ms = timeout_ms < 0 ? 1 : cvl_min(timeout_ms, CVL_WATCHDOG_MS_MAX);
   lead->term.watchdog_due = lead->term.token != 0;
   pthread_mutex_unlock(&lead->mutex);
 }

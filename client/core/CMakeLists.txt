@@ -12,6 +12,6 @@ conclave_library(conclave_client_core
   OWN fmt::fmt)
 # The same for a real process.
 conclave_library(conclave_client_threads
-  SOURCES fast_failover.cc lease_record.cc open.cc threads.cc
+  SOURCES fast_failover.cc lease_record.cc open.cc signals.cc threads.cc
   APART callbacks.cc  # the test kit takes it alone (cmake/testing_library.cmake)
   DEPS conclave_client_core conclave_client_transport)

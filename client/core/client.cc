@@ -30,6 +30,13 @@ void Client::FollowMembers() const {
   runtime_->core()->Post([core = runtime_->core().get()] { core->FollowMembers(); });
 }
 
+void Client::SetLogger(std::function<void(const LogMessage&)> logger) const {
+  runtime_->core()->Post(
+      [core = runtime_->core().get(), kept = logger ? runtime_->Keep(std::move(logger)) : nullptr] {
+        core->SetLogger(kept);
+      });
+}
+
 void Client::Close() const { runtime_->Close(); }
 
 Future<std::optional<KeyValue>> Client::Get(std::string_view key, ReadOptions options) const {

@@ -43,6 +43,15 @@ SharedWatchStream& Core::watches() {
       std::make_shared<SharedWatchStream>(&calls_, &key_namespace_, &restores_));
 }
 
+void Core::SetLogger(Logger logger) {
+  if (!closed_) logger_ = std::move(logger);
+}
+
+void Core::Log(LogMessage message) {
+  if (logger_ == nullptr) return;
+  environment_->RunCallback([logger = logger_, logged = std::move(message)] { (*logger)(logged); });
+}
+
 void Core::Post(Task task) {
   // The task may own objects of the lane, which may have been in use during the fork.
   if (environment_->InForkedChild()) return Leak(std::move(task));
@@ -168,6 +177,7 @@ void Core::EndClose() {
   closed_ = true;
   calls_.Close();
   StopAll();
+  logger_ = nullptr;
   for (Task& closed : std::exchange(when_closed_, {})) closed();
 }
 

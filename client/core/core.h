@@ -54,6 +54,13 @@ class Core : public std::enable_shared_from_this<Core> {
   void SetSessions(std::unique_ptr<SessionRegistry> sessions) { sessions_ = std::move(sessions); }
   SessionRegistry* sessions() const { return sessions_.get(); }
 
+  using Logger = std::shared_ptr<std::function<void(const LogMessage&)>>;
+  // Replaces the user's logger, unless the client is closed. Null turns the log off.
+  void SetLogger(Logger logger);
+  bool has_logger() const { return logger_ != nullptr; }
+  // Passes the message to the logger, if there is one.
+  void Log(LogMessage message);
+
   // Any thread: runs the task on the lane, unless the core has gone or the process has forked.
   void Post(Task task);
   // Any thread: as Post, for a task that only sends a small request. Runs it on the calling thread
@@ -125,6 +132,7 @@ class Core : public std::enable_shared_from_this<Core> {
   KeyQueues state_read_queues_;
   std::set<std::string> report_keys_;
   std::unique_ptr<SessionRegistry> sessions_;
+  Logger logger_;
   bool closing_ = false;
   bool closed_ = false;
   bool follows_members_ = false;

@@ -7,6 +7,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <cerrno>
 #include <csignal>
@@ -14,6 +15,7 @@
 #include <string_view>
 #include <utility>
 
+#include "base/check.h"
 #include "base/posix_launcher.h"
 #include "client/core/patience.h"
 #include "client/core/runtime.h"
@@ -149,6 +151,7 @@ absl::Status FastFailover::Start(const FailoverOptions& options, const std::stri
         program + " did not start as the failover watcher; it must be conclavectl 0.4.0 or later");
   }
   socket_ = std::move(socket);
+  crash_delay_ = Bounded(options.delay);
   const std::lock_guard lock(mutex_);
   file_ = std::move(file);
   for (size_t index = 0; index < slots_.size(); ++index) SetSlot(index, slots_[index]);
@@ -159,6 +162,15 @@ void FastFailover::Attach(LeaseRecord record) {
   const std::lock_guard lock(mutex_);
   records_.push_back(std::move(record));
   for (size_t index = 0; index < slots_.size(); ++index) SetSlot(index, slots_[index]);
+}
+
+LeaseRecord FastFailover::Detach(const std::string& path) {
+  const std::lock_guard lock(mutex_);
+  const auto found = std::ranges::find(records_, path, &LeaseRecord::path);
+  CHECK(found != records_.end());
+  LeaseRecord record = std::move(*found);
+  records_.erase(found);
+  return record;
 }
 
 void FastFailover::Add(int64_t lease, int64_t ttl_s) {

@@ -5,6 +5,8 @@
 #include <sys/types.h>
 #include <unistd.h>
 
+#include <atomic>
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -41,9 +43,12 @@ class FastFailover final : public SessionRegistry {
   const std::string& record_prefix() const { return record_prefix_; }
   // Keeps the client's leases in the record from now on.
   void Attach(LeaseRecord record);
+  // Stops updating the record at `path`, and returns it with its current content.
+  LeaseRecord Detach(const std::string& path);
 
   void Add(int64_t lease, int64_t ttl_s) override;
   void Remove(int64_t lease) override;
+  std::chrono::milliseconds crash_delay() const override { return crash_delay_; }
 
  private:
   void SetSlot(size_t index, watcher_link::Slot slot);
@@ -53,6 +58,7 @@ class FastFailover final : public SessionRegistry {
   const pid_t owner_ = getpid();
   std::mutex starting_;  // guards socket_; the lane never takes it
   ScopedFd socket_;
+  std::atomic<std::chrono::milliseconds> crash_delay_{};
 
   std::mutex mutex_;
   ScopedFd file_;                     // a copy of slots_, once the watcher runs

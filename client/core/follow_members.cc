@@ -122,7 +122,8 @@ Co<void> FollowMembers(Core& core, FollowOptions options) {
     if (!previous.empty() && previous != known) changing_until = After(now, kChangeSeries);
     const Duration interval = now < changing_until ? kListIntervalAfterChange : kListInterval;
     co_await SleepWhileConnected(calls, interval);
-    co_await core.Sleep(kReadAgain);  // a proxy may close every connection at once
+    // A proxy may close every connection at once.
+    if (core.lane().Now() < now + kReadAgain) co_await core.Sleep(kReadAgain);
   }
 }
 

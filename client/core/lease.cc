@@ -97,8 +97,14 @@ Co<absl::Status> Lease::Lost() {
 }
 
 void Lease::RenewUntil(Instant last) {
-  const Instant previous = std::exchange(state_->renew_until, last);
-  if (previous < state_->core->clock().Now()) state_->renewal_changed->Set();
+  const Instant previous = state_->renew_until.exchange(last);
+  // The clock comes second, so this wakes a keeper that has seen the previous time pass.
+  if (previous >= state_->core->clock().Now()) return;
+  state_->core->Post([state = state_] { state->renewal_changed->Set(); });
+}
+
+void Lease::DelayRevoke(Duration delay) {
+  state_->revoke_after = After(state_->core->lane().Now(), delay);
 }
 
 void Lease::AddHolder() {
@@ -178,7 +184,8 @@ Co<void> Lease::KeepAlive(std::shared_ptr<State> state, Instant granted) {
       const Instant now = core.clock().Now();
       const RenewalPace pace{.ttl = Duration(state->ttl_ns),
                              .held = state->holders > 0 && Nanoseconds(now) < state->horizon_ns};
-      const Duration wait = now > state->renew_until ? Duration::max() : renewer.Advance(pace);
+      const bool renews = state->is_renewed && now <= state->renew_until.load();
+      const Duration wait = renews ? renewer.Advance(pace) : Duration::max();
       co_await changed.Wait(wait);
     }
   }
@@ -193,6 +200,8 @@ Co<void> Lease::RevokeUntilAnswered(std::shared_ptr<State> state) {
   wire::LeaseRevokeRequest request;
   request.set_id(state->id);
   Backoff pause;
+  const Instant now = state->core->lane().Now();
+  if (now < state->revoke_after) co_await state->core->Sleep(state->revoke_after - now);
   while (state->revoking) {
     CallSpec spec{.method = "/etcdserverpb.Lease/LeaseRevoke",
                   .message = request.SerializeAsString(),

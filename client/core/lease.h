@@ -45,6 +45,8 @@ class Lease {
   Duration ttl() const { return Duration(state_->ttl_ns.load()); }
   // Returns the time limit with which it was granted.
   Duration timeout() const { return state_->timeout; }
+  // Sends no keepalive after `last` on the core's clock, unless it is called with a later time.
+  void RenewUntil(Instant last);
 
   // ---- Lane. ----
 
@@ -52,8 +54,11 @@ class Lease {
   // function must not create or destroy listeners.
   class Listener;
 
-  // Sends no keepalive after `last` on the core's clock, unless it is called with a later time.
-  void RenewUntil(Instant last);
+  // Sends no keepalive any more.
+  void StopRenewing() { state_->is_renewed = false; }
+  // Postpones any revocation until `delay` from now. If the client ends before that, the lease is
+  // left to the failover watcher.
+  void DelayRevoke(Duration delay);
   // Count the locks and leaderships on this lease. While there is one, it is renewed more often.
   void AddHolder();
   void RemoveHolder();
@@ -90,10 +95,12 @@ class Lease {
     std::atomic<int64_t> horizon_ns{0};  // of the clock that counts the time asleep
     std::atomic<int64_t> ttl_ns{0};
     std::atomic<bool> lost{false};
+    std::atomic<Instant> renew_until{kNever};
     // Lane.
     uint64_t keeper = 0;   // the coroutine that keeps it alive
     uint64_t closing = 0;  // Core::WhenClosing
-    Instant renew_until = kNever;
+    bool is_renewed = true;
+    Instant revoke_after = Instant::min();  // on the lane's clock
     int holders = 0;
     std::unique_ptr<Signal> renewal_changed = nullptr;  // wakes the keeper
     bool revoking = false;

@@ -53,6 +53,12 @@ absl::StatusOr<std::string> PrepareFolder(const std::string& path, bool must_be_
   return std::filesystem::absolute(path, ignored).string();
 }
 
+// Fails with EAGAIN while the file has a writer.
+bool TakeReadLease(int file) {
+  // A new writer would otherwise terminate this process with SIGIO.
+  return fcntl(file, F_SETSIG, SIGURG) == 0 && fcntl(file, F_SETLEASE, F_RDLCK) == 0;
+}
+
 // Returns a string that no other file on any running kernel has, or an empty one.
 std::string IdentityOf(int file) {
   std::string boot;
@@ -120,9 +126,7 @@ absl::StatusOr<std::optional<AbandonedRecord>> ReadIfAbandoned(const std::string
   if (status.st_uid != geteuid()) {
     return absl::PermissionDeniedError(failure + ": it belongs to another user");
   }
-  // A new writer would otherwise terminate this process with SIGIO.
-  if (!file.valid() || fcntl(file.get(), F_SETSIG, SIGURG) != 0 ||
-      fcntl(file.get(), F_SETLEASE, F_RDLCK) != 0) {
+  if (!file.valid() || !TakeReadLease(file.get())) {
     if (errno == EAGAIN) return std::nullopt;
     return absl::ErrnoToStatus(errno, failure);
   }
@@ -133,6 +137,17 @@ absl::StatusOr<std::optional<AbandonedRecord>> ReadIfAbandoned(const std::string
     return absl::DataLossError(failure + ": it is a copy, or from another machine or boot");
   }
   return AbandonedRecord{ReadSlots(file.get()), std::chrono::milliseconds(delay_ms)};
+}
+
+bool HasWriter(int file) { return !TakeReadLease(file) && errno == EAGAIN; }
+
+void ClearSlots(const LeaseRecord& record) {
+  struct stat status {};
+  // Overwriting existing bytes needs no space, but a stale lease must not stay in any case.
+  if (fstat(record.file.get(), &status) != 0 ||
+      !record.file.WriteAt(0, std::string(static_cast<size_t>(status.st_size), '\0'))) {
+    unlink(record.path.c_str());
+  }
 }
 
 std::vector<watcher_link::Slot> ReadSlots(int file) {

@@ -53,6 +53,12 @@ struct AbandonedRecord {
 // copy, or comes from another kernel. Other errors mean that this process cannot check it.
 absl::StatusOr<std::optional<AbandonedRecord>> ReadIfAbandoned(const std::string& path);
 
+// Returns true if a process has the file of this read-only descriptor open or mapped for writing.
+// Returns false if there is none, or if the kernel cannot tell.
+bool HasWriter(int file);
+// Empties the record, so that it lets no process revoke a lease.
+void ClearSlots(const LeaseRecord& record);
+
 // Returns the slots of the file that are in use.
 std::vector<watcher_link::Slot> ReadSlots(int file);
 

@@ -53,11 +53,12 @@ void PendingBase::Then(Task done) {
   Impl& impl = *impl_;
   if (impl.environment_->InForkedChild()) return done();
   {
-    const std::lock_guard lock(impl.mutex_);
+    std::unique_lock lock(impl.mutex_);
     if (!impl.ended_) {
       impl.done_ = std::move(done);
       impl.MarkTaken();
-      return;
+      impl.has_callback_ = true;
+      return impl.AnswerOfferAsCallback(std::move(lock));
     }
   }
   impl.environment_->RunCallback(std::move(done));
@@ -65,8 +66,10 @@ void PendingBase::Then(Task done) {
 
 void PendingBase::Detach() {
   if (impl_->environment_->InForkedChild()) return;
-  const std::lock_guard lock(impl_->mutex_);
+  std::unique_lock lock(impl_->mutex_);
   impl_->MarkTaken();
+  impl_->has_callback_ = true;
+  impl_->AnswerOfferAsCallback(std::move(lock));
 }
 
 // Marks the calling thread as the one that runs user code. When the thread stops waiting, even by
@@ -95,7 +98,8 @@ bool PendingBase::Impl::Block(uint64_t wait) {
   std::unique_lock lock(mutex_);
   const Waiter waiter(this, &lock);
   MarkTaken();
-  while (!ended_ && timed_out_ != wait) {
+  AnswerOffer();
+  while (!ended_ && (timed_out_ != wait || offer_ == OfferState::kAccepted)) {
     if (user_code_.empty()) {
       wait_ = environment_->BeginWait();
       sleeps_ = true;
@@ -125,6 +129,21 @@ void PendingBase::Impl::MarkTaken() {
   if (when_taken_) core_->Post(std::exchange(when_taken_, nullptr));
 }
 
+void PendingBase::Impl::AnswerOffer() {
+  if (!when_ready_) return;
+  if (offer_ == OfferState::kOpen) offer_ = OfferState::kAccepted;
+  core_->Post(std::exchange(when_ready_, nullptr));
+}
+
+void PendingBase::Impl::AnswerOfferAsCallback(std::unique_lock<std::mutex> lock) {
+  if (!when_ready_ || !has_callback_) return;
+  lock.unlock();
+  environment_->RunCallback([self = shared_from_this()] {
+    const std::lock_guard locked(self->mutex_);
+    self->AnswerOffer();
+  });
+}
+
 // ---- The operation's side. ----
 
 void PendingBase::Impl::Attach(core::Core* core, uint64_t operation) {
@@ -137,6 +156,7 @@ void PendingBase::Impl::End() {
   std::unique_lock lock(mutex_);
   if (std::exchange(ended_, true)) return;
   when_taken_ = nullptr;
+  when_ready_ = nullptr;
   Task done = std::exchange(done_, nullptr);
   Wake(std::move(lock));
   if (done) environment_->RunCallback(std::move(done));
@@ -151,6 +171,22 @@ bool PendingBase::Impl::WhenTaken(Task taken) {
   const std::lock_guard lock(mutex_);
   if (!taken_) when_taken_ = std::move(taken);
   return !taken_;
+}
+
+bool PendingBase::Impl::Offer(Task ready) {
+  std::unique_lock lock(mutex_);
+  offer_ = has_waiter_ ? OfferState::kAccepted : OfferState::kOpen;
+  if (has_waiter_) return true;
+  when_ready_ = std::move(ready);
+  AnswerOfferAsCallback(std::move(lock));
+  return false;
+}
+
+bool PendingBase::Impl::Withdraw() {
+  const std::lock_guard lock(mutex_);
+  if (offer_ == OfferState::kAccepted) return false;
+  offer_ = OfferState::kWithdrawn;
+  return true;
 }
 
 void PendingBase::Impl::SetException(std::exception_ptr exception) {

@@ -2,6 +2,7 @@
 // Called on the lane, so it must not block.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 
 namespace conclave::core {
@@ -14,6 +15,8 @@ class SessionRegistry {
   virtual void Add(int64_t lease, int64_t ttl_s) = 0;
   // Forgets a lease that needs no revocation any more. Ignores an unknown one.
   virtual void Remove(int64_t lease) = 0;
+  // Returns the time between a crash and the revocation. Any thread.
+  virtual std::chrono::milliseconds crash_delay() const = 0;
 };
 
 }  // namespace conclave::core

@@ -47,7 +47,7 @@ conclave_library(conclave_ctl
     status/status_command.cc status/summary.cc status/summary_output.cc top/cluster_view.cc top/members.cc top/metrics_page.cc
   APART
     hold_commands.cc elect/candidate.cc elect/fenced_requests.cc elect/group_command.cc elect/health_check.cc elect/lease_flags.cc elect/line_channel.cc
-    elect/member_memory.cc elect/operator_commands.cc elect/run_commands.cc elect/watcher.cc elect/while_held.cc await_tls_files.cc
+    elect/member_memory.cc elect/operator_commands.cc elect/run_commands.cc elect/term_record.cc elect/watcher.cc elect/while_held.cc await_tls_files.cc
     elect/record_sweeper.cc config/service_reader.cc
   DEPS conclave_client_library conclave_credentials conclave_ctl_common conclave_ctl_guard conclave_ctl_protos conclave_health nlohmann_json::nlohmann_json
   OWN conclave_version absl::flat_hash_set OpenSSL::SSL OpenSSL::Crypto PkgConfig::xcrypt)

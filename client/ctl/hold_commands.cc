@@ -2,6 +2,7 @@
 
 #include <cstring>
 #include <optional>
+#include <string_view>
 
 #include "client/core/follow_members.h"
 #include "client/ctl/await_tls_files.h"
@@ -21,6 +22,14 @@ namespace {
 constexpr std::chrono::seconds kElectTtl{60};  // etcdctl's
 constexpr std::int64_t kDefaultTtlS = 10;
 
+// Without `--`, the words are etcdctl's command for the name "run".
+void WarnIfRunWasMeant(std::string_view command, const std::vector<std::string>& words) {
+  if (words.size() < 2 || words[0] != "run") return;
+  Warn(fmt::format(
+      "\"run\" is taken as the name; to run a command, use: conclavectl {} run NAME -- COMMAND",
+      command));
+}
+
 // Prints the key of the hold, and keeps it until a signal comes.
 int KeepUntilSignal(Tool& tool, const Signals& signals, const Hold& hold,
                     const std::string& if_lost) {
@@ -34,7 +43,7 @@ int KeepUntilSignal(Tool& tool, const Signals& signals, const Hold& hold,
     // This also completes during an outage, which the hold may survive.
     static_cast<void>(WaitOrSignal(hold.StopRequested(), signals, signal));
     if (!signal) signal = signals.Take();
-    if (!signal && hold.shared()->stopping()) {
+    if (!signal && hold.shared()->stop_cause() != core::StopCause::kNone) {
       // The caller does the leader's work, and needs time to notice the exit.
       PrintNotice("Error: a step-down was requested; the key stays until its lease expires");
       ExitWithoutRelease(kInterrupted);
@@ -51,11 +60,18 @@ class Elect : public Command {
     flags.Switch("-l,--listen", listen_, "print the leader without campaigning");
     flags.Switch("--status", status_, "print the leader and the waiting candidates");
     flags.Switch("--sidecar", sidecar_, "revoke the leases of dead containers on this machine");
-    flags.Switch("--step-down", step_down_, "ask the leader to stop, and wait until it has");
+    flags.Switch("--step-down", step_down_, "ask the leader to finish, and wait until it has");
+    flags.Switch("--force", step_.force,
+                 "with --step-down, end the renewals at once, for a leader that hangs");
+    flags.Seconds("--wait", step_.wait,
+                  "with --step-down, wait this long (default: the TTL and 35s)");
   }
 
   int Run(Tool& tool, const Words& all) override {
     const std::vector<std::string> words = all.All();
+    if (!step_down_ && (step_.force || step_.wait)) {
+      throw Failure(kBadArguments, "--force and --wait need --step-down");
+    }
     if (sidecar_) {
       if (words.empty() && !status_ && !step_down_ && !listen_) return RunSidecar(tool);
       throw Failure(kBadArguments, "--sidecar takes no election name and no other action");
@@ -65,7 +81,7 @@ class Elect : public Command {
         throw Failure(kBadArguments,
                       "give one election name, and one of --status, --step-down and --listen");
       }
-      return status_ ? PrintElection(tool, words[0]) : AskToStepDown(tool, words[0]);
+      return status_ ? PrintElection(tool, words[0]) : AskToStepDown(tool, words[0], step_);
     }
     if (words.size() != 1 && words.size() != 2) {
       throw Failure(kBadArguments,
@@ -78,6 +94,7 @@ class Elect : public Command {
     if (words.size() == 2 && listen_) {
       throw Failure(kBadArguments, "proposal given but -l is set");
     }
+    if (!listen_) WarnIfRunWasMeant("elect", words);
     AwaitTlsFiles(tool);
     const Signals signals;
     tool.printer();
@@ -114,6 +131,7 @@ class Elect : public Command {
   bool status_ = false;
   bool sidecar_ = false;
   bool step_down_ = false;
+  StepDownFlags step_;
 };
 
 class Lock : public Command {
@@ -129,6 +147,7 @@ class Lock : public Command {
                     "lock takes a lock name argument and an optional command to execute");
     }
     const std::chrono::milliseconds ttl = TtlOf(ttl_s_);
+    WarnIfRunWasMeant("lock", words);
     AwaitTlsFiles(tool);
     const Signals signals;
     tool.printer();

@@ -12,10 +12,27 @@
 #include <optional>
 #include <utility>
 
+#include "base/posix_scoped_fd.h"
 #include "client/ctl/guard/signals.h"
 #include "conclave/future.h"
 
 namespace conclave::ctl {
+
+// Lets any thread interrupt a poll. Copies share one descriptor.
+class Wakeup {
+ public:
+  // Returns a descriptor that is readable from Set until Clear.
+  int fd() const { return event_->get(); }
+  void Set() const { eventfd_write(fd(), 1); }
+  void Clear() const {
+    eventfd_t count = 0;
+    eventfd_read(fd(), &count);
+  }
+
+ private:
+  std::shared_ptr<ScopedFd> event_ =
+      std::make_shared<ScopedFd>(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
+};
 
 // An operation whose completion can be polled together with other descriptors. The destructor
 // cancels it.

@@ -11,6 +11,7 @@
 #include "client/ctl/go_text.h"
 #include "client/ctl/reservation.h"
 #include "client/ctl/wait.h"
+#include "client/recipes/queue.h"
 
 namespace conclave::ctl {
 namespace {
@@ -28,6 +29,9 @@ constexpr std::chrono::nanoseconds kLimitMax = std::chrono::years(100);  // avoi
 }  // namespace
 
 ConnectionObserver ReportOutages(const Client& client, const std::string& name) {
+  client.SetLogger([](const LogMessage& message) {
+    if (message.is_blocked) PrintNotice(message.text);
+  });
   ConnectionObserver observer = client.ObserveConnection();
   observer.Each([name](const absl::StatusOr<ConnectionStatus>& now) {
     // A permanent error ends the command, which then prints it.
@@ -156,6 +160,10 @@ std::string HoldWaiter::Describe(const absl::StatusOr<Listing>& queue) const {
                          Quoted(queue->pairs[0].key), Quoted(name_ + "/"));
     case Obstacle::kHolder: {
       const KeyValue& holder = queue->pairs[0];
+      if (const std::string blockage = core::BlockageOf(name_, holder.key, holder.lease);
+          !blockage.empty()) {
+        return blockage;
+      }
       const std::string value = Quoted(holder.value.substr(0, kValueShownMax));
       return "held by " + Quoted(holder.key) + (holder.value.empty() ? "" : " (" + value + ")");
     }
@@ -167,13 +175,17 @@ std::string HoldWaiter::Describe(const absl::StatusOr<Listing>& queue) const {
 }
 
 void HoldWaiter::Report(const absl::StatusOr<Listing>& queue) {
-  const Obstacle obstacle = ObstacleOf(queue);
+  Obstacle obstacle = ObstacleOf(queue);
   // After an outage the queue is empty until this process has entered it again.
   if (queue.ok() && !std::exchange(reported_errors_, {}).empty() && obstacle == Obstacle::kNone) {
     return;
   }
   const Clock::duration waited = Clock::now() - begun_;
   const std::string text = fmt::format("waiting for {}: {}", Quoted(name_), Describe(queue));
+  const bool is_foreign =
+      obstacle == Obstacle::kHolder &&
+      !core::BlockageOf(name_, queue->pairs[0].key, queue->pairs[0].lease).empty();
+  if (is_foreign) obstacle = Obstacle::kNestedName;  // reported in the same way
   if (obstacle == Obstacle::kHolder && !on_terminal_ && (deadline_ || waited < kOrdinaryWait)) {
     return;
   }

@@ -4,11 +4,11 @@
 // [program]
 #include <conclave/election.h>
 #include <conclave/options.h>
+#include <conclave/signals.h>
 
 #include <chrono>
 #include <iostream>
 #include <string>
-#include <thread>
 
 int main(int argc, char** argv) {
   using namespace std::chrono_literals;
@@ -19,17 +19,18 @@ int main(int argc, char** argv) {
   }
   const std::string name = argv[1];
   const conclave::Client client(*options);
+  client.SetLogger([](const conclave::LogMessage& message) { std::clog << message.text << "\n"; });
   const conclave::Election election(client, "jobs/leader", {.value = name, .ttl = 5s});
-  const absl::Status error = election.Run([&](conclave::Hold& lead, const std::stop_token& stop) {
+  const auto work = [&](conclave::Hold& lead, const std::stop_token&) {
     std::cout << name << " leads with token " << lead.fence().token << "\n" << std::flush;
-    while (!stop.stop_requested()) {
+    while (!lead.ShouldStop()) {
       // The store rejects this write if the leadership is lost.
       if (!lead.Put("jobs/owner", name).Wait().ok()) break;
-      std::this_thread::sleep_for(500ms);  // your work goes here
+      lead.Wait(500ms);  // returns early if the work must stop
     }
-    std::cout << name << " steps down\n" << std::flush;
-  });
-  std::cerr << error << "\n";
-  return 1;
+  };
+  const absl::Status ended = election.Run(work, conclave::StopOnSignals());
+  if (!ended.ok()) std::cerr << ended << "\n";
+  return ended.ok() ? 0 : 1;
 }
 // [end]

@@ -29,6 +29,54 @@ Co<absl::Status> Pause(Core& core) {
   co_return absl::OkStatus();
 }
 
+// Campaigns until this process is elected and ready to take the result. `user` is the operation of
+// the user's Future, or null if the caller is known to wait.
+Co<absl::StatusOr<std::shared_ptr<core::Holding>>> WinElection(Core& core, core::QueueRules rules,
+                                                               core::SessionChoice session,
+                                                               TermOptions term,
+                                                               internal::PendingBase::Impl* user) {
+  while (true) {
+    Co<absl::StatusOr<std::shared_ptr<core::Holding>>> turn = WaitForTurn(core, rules, session);
+    absl::StatusOr<std::shared_ptr<core::Holding>> elected = co_await turn;
+    if (!elected.ok()) co_return elected;
+    core::Holding& holding = **elected;
+    holding.SetGrace(core::Bounded(term.grace));
+    if (term.watchdog.count() != 0) holding.ResetWatchdog(core::Bounded(term.watchdog));
+    const auto ready = std::make_shared<core::Signal>(&core.lane());
+    if (user == nullptr || user->Offer([ready] { ready->Set(); })) co_return elected;
+    co_await ready->Wait(holding.ttl() / 2);
+    if (!user->Withdraw()) co_return elected;
+    // No code has seen this leadership, so it can end at once.
+    Co<absl::Status> release =
+        holding.Release(core::kFarewell, "the service did not take it within half the TTL");
+    static_cast<void>(co_await release);
+    elected = nullptr;
+    co_await ready->Wait();
+  }
+}
+
+Future<Hold> StartCampaign(const Client& client, const std::string& name,
+                           const HoldOptions& options, TermOptions term, bool caller_waits) {
+  return client.runtime()->Run<Hold>(
+      [rules = core::QueueRules{.name = name, .value = options.value},
+       session = core::ChoiceOf(client, options), term,
+       caller_waits](Core& core, internal::PendingBase::Impl* user) {
+        return WinElection(core, rules, session, term, caller_waits ? nullptr : user);
+      },
+      [timeout = client.timeout()](const std::shared_ptr<core::Runtime>& runtime,
+                                   absl::StatusOr<std::shared_ptr<core::Holding>> holding) {
+        return core::HoldOf(runtime, std::move(holding), timeout);
+      });
+}
+
+Future<std::optional<Candidate>> StartStepDown(const Client& client, const std::string& name,
+                                               bool force) {
+  return client.runtime()->Run<std::optional<Candidate>>(
+      [name, force, timeout = client.timeout()](Core& core) {
+        return core::StepDown(core, name, force, timeout);
+      });
+}
+
 // The stop request for one term of leadership.
 struct Term {
   std::stop_source stop;
@@ -43,8 +91,8 @@ void RequestStop(core::Environment& environment, const std::shared_ptr<Term>& te
 }
 
 // Calls `lead` for one term. Returns true if it was asked to stop.
-bool Lead(core::Runtime& runtime, Hold& hold, const LeadFunction& lead, const std::stop_token& stop,
-          Duration grace) {
+bool Lead(core::Runtime& runtime, Hold& hold, const LeadFunction& lead,
+          const std::stop_token& stop) {
   const auto term = std::make_shared<Term>();
   // The operation owns `ends`, so the stop is requested however it ends, also by Client::Close.
   std::shared_ptr<void> ends(term.get(), [term, environment = &runtime.environment()](void*) {
@@ -52,29 +100,36 @@ bool Lead(core::Runtime& runtime, Hold& hold, const LeadFunction& lead, const st
   });
   const Future<void> ending = runtime.Run<void>(
       [holding = hold.shared(), ends = std::move(ends)](Core&) { return holding->NearsItsEnd(); });
-  const std::stop_callback forward(stop, [&term, grace, holding = std::weak_ptr(hold.shared())] {
-    if (const auto held = holding.lock()) held->StopAfter(grace);
+  const std::stop_callback forward(stop, [&term, holding = std::weak_ptr(hold.shared())] {
+    if (const auto held = holding.lock()) held->ShutDown();
     term->stop.request_stop();
   });
   lead(hold, term->stop.get_token());
   term->over = true;
-  return term->stop.stop_requested();
+  return term->stop.stop_requested() || hold.shared()->was_asked();
 }
 
 }  // namespace
 
-Future<Hold> Election::Campaign() const {
-  return core::MakeHold(client_, {.name = name_, .value = options_.value}, options_);
+Future<Hold> Election::Campaign() const { return CampaignWith({}); }
+
+Future<Hold> Election::CampaignWith(TermOptions term) const {
+  return StartCampaign(client_, name_, options_, term, /*caller_waits=*/false);
 }
 
 absl::Status Election::Run(const LeadFunction& lead, std::stop_token stop) const {
-  return RunWithGrace(lead, std::move(stop), kDefaultGrace);
+  return RunWith(lead, std::move(stop), {});
 }
 
 absl::Status Election::RunWithGrace(const LeadFunction& lead, std::stop_token stop,
                                     std::chrono::milliseconds grace) const {
+  return RunWith(lead, std::move(stop), {.grace = grace});
+}
+
+absl::Status Election::RunWith(const LeadFunction& lead, std::stop_token stop,
+                               TermOptions term) const {
   while (!stop.stop_requested()) {
-    Future<Hold> campaign = Campaign();
+    Future<Hold> campaign = StartCampaign(client_, name_, options_, term, /*caller_waits=*/true);
     std::optional<std::stop_callback<std::function<void()>>> cancel;
     cancel.emplace(stop, [&campaign] { campaign.Cancel(); });
     absl::StatusOr<Hold> elected = campaign.Wait();
@@ -82,7 +137,7 @@ absl::Status Election::RunWithGrace(const LeadFunction& lead, std::stop_token st
     if (stop.stop_requested()) break;
     if (!elected.ok()) return elected.status();
 
-    const bool unasked = !Lead(*client_.runtime(), *elected, lead, stop, core::Bounded(grace));
+    const bool unasked = !Lead(*client_.runtime(), *elected, lead, stop);
     // After an error the lease ends by itself; a new campaign has a new one.
     (void)elected->Release().Wait();
     if (!unasked) continue;
@@ -101,10 +156,11 @@ Future<std::optional<Candidate>> Election::Leader() const {
 }
 
 Future<std::optional<Candidate>> Election::StepDown() const {
-  return client_.runtime()->Run<std::optional<Candidate>>(
-      [name = name_, timeout = client_.timeout()](Core& core) {
-        return core::StepDown(core, name, timeout);
-      });
+  return StartStepDown(client_, name_, /*force=*/false);
+}
+
+Future<std::optional<Candidate>> Election::ForceStepDown() const {
+  return StartStepDown(client_, name_, /*force=*/true);
 }
 
 // ---- Observer. ----

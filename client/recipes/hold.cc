@@ -1,6 +1,7 @@
 #include "conclave/hold.h"
 
 #include <algorithm>
+#include <exception>
 #include <utility>
 
 #include "client/core/patience.h"
@@ -57,7 +58,9 @@ SessionChoice ChoiceOf(const Client& client, const HoldOptions& options) {
 }  // namespace core
 
 Hold::Hold(std::shared_ptr<Holding> holding, Client client)
-    : client_(std::move(client)), holding_(std::move(holding)) {}
+    : client_(std::move(client)), holding_(std::move(holding)) {
+  holding_->exceptions_at_start() = std::uncaught_exceptions();
+}
 Hold::Hold(Hold&& other) noexcept = default;
 Hold& Hold::operator=(Hold&& other) noexcept {
   Hold previous(std::move(other));
@@ -69,10 +72,28 @@ Hold::~Hold() {
   if (holding_ == nullptr) return;
   holding_->End();
   core::Runtime& runtime = *client_->runtime();
+  const bool crashed = std::uncaught_exceptions() > holding_->exceptions_at_start();
+  const core::SessionRegistry* const failover = runtime.core()->sessions();
+  if (crashed && failover != nullptr && failover->crash_delay().count() > 0) {
+    holding_->Abandon(failover->crash_delay());
+    return;
+  }
   // Else its end is told to the store without anybody waiting.
   if (!runtime.environment().MayWait()) return;
-  (void)runtime.Run<void>([holding = holding_](Core&) { return holding->Release(core::kFarewell); })
-      .Wait();
+  const auto release = [holding = holding_, crashed](Core&) {
+    return holding->Release(core::kFarewell, crashed ? core::kEndedByException : "");
+  };
+  (void)runtime.Run<void>(release).Wait();
+}
+
+bool Hold::ShouldStop() const { return holding_->ShouldStop(); }
+
+bool Hold::Wait(std::chrono::milliseconds timeout) const {
+  if (ShouldStop()) return true;
+  const auto sleep = [holding = holding_, longest = core::Bounded(timeout)](Core&) {
+    return holding->NearsItsEnd(longest);
+  };
+  return !client_->runtime()->Run<void>(sleep).Wait().ok() || ShouldStop();
 }
 
 bool Hold::Holds() const { return holding_->Holds(); }

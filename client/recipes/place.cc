@@ -1,5 +1,7 @@
 #include "client/recipes/place.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 
 #include "base/seeded_bug.h"
@@ -14,6 +16,22 @@ namespace {
 
 absl::Status NotHeld(const Fence& fence) {
   return absl::FailedPreconditionError(fence.ToString() + " is no longer held");
+}
+
+// The lane's timers stop while the machine is suspended, so a wait rereads the clock this often.
+constexpr Duration kRereadClock = Milliseconds(250);
+
+// Returns a put that would leave a key in the queue of `name` for ever, or null.
+const Op* FindBlockingPut(const Txn& txn, const std::string& name) {
+  for (const std::vector<Op>* ops : {&txn.then_ops(), &txn.else_ops()}) {
+    for (const Op& op : *ops) {
+      const bool blocks =
+          op.kind == Op::Kind::kPut && op.put.lease == 0 && op.keys.first().starts_with(name + "/");
+      if (blocks) return &op;
+      if (const Op* nested = op.txn ? FindBlockingPut(*op.txn, name) : nullptr) return nested;
+    }
+  }
+  return nullptr;
 }
 
 }  // namespace
@@ -60,7 +78,8 @@ Co<absl::Status> Place::Remove(Where where, int64_t token, Duration longest) {
   co_return absl::OkStatus();
 }
 
-Co<void> Place::Withdraw(Where where, int64_t token) {
+Co<void> Place::Withdraw(Where where, int64_t token, Duration delay) {
+  if (delay > Duration::zero() && !where.own_lease) co_await where.core->Sleep(delay);
   Co<absl::Status> remove = Remove(where, token, Duration::max());
   static_cast<void>(co_await remove);
   where.Vacate();
@@ -76,11 +95,12 @@ Co<absl::Status> Place::GiveUp(Duration longest) {
   co_return removed;
 }
 
-void Place::Leave() {
+void Place::LeaveAfter(Duration delay) {
   if (std::exchange(gone_, true)) return;
+  if (delay > Duration::zero()) where_.lease->DelayRevoke(delay);
   where_.LeaveSoon();
   if (token_ == 0) ExpectLateKey();
-  where_.core->StartFarewell(Withdraw(where_, token_));
+  where_.core->StartFarewell(Withdraw(where_, token_, delay));
 }
 
 // ---- Holding. ----
@@ -95,12 +115,35 @@ Duration Holding::State::TimeLeft() const {
 
 void Holding::State::Notify() {
   for (Signal* signal : waiting) signal->Set();
+  if (on_change) on_change();
 }
 
-void Holding::State::Lose() {
+void Holding::State::Lose(std::string_view failure) {
   ended = true;
-  if (std::exchange(counts_as_holder, false)) lease->RemoveHolder();
+  if (std::exchange(counts_as_holder, false)) {
+    lease->RemoveHolder();
+    const bool is_ordinary = failure.empty() && !stopping() && !was_late;
+    if (failure.empty()) failure = was_asked() ? TextOf(stop_cause) : "it was released";
+    if (core->has_logger()) Log(!is_ordinary, fmt::format("has ended: {}", failure));
+  }
   Notify();
+}
+
+std::string_view Holding::State::CauseOfLoss() const {
+  if (core->closing()) return "the client was closed";
+  if (place->PrecedesRestore()) return "the cluster was restored";
+  if (stopping()) return TextOf(stop_cause);
+  if (was_late) return TextOf(StopCause::kNone);
+  return lease->live() ? "its key was deleted or its lease was revoked"
+                       : "its lease has expired or was revoked";
+}
+
+void Holding::State::Log(bool is_warning, std::string_view event) const {
+  if (!core->has_logger()) return;
+  core->Log({.is_warning = is_warning,
+             .name = place->name(),
+             .text = fmt::format("the term of {:?} with token {} {}", place->name(), fence.token,
+                                 event)});
 }
 
 Holding::Holding(std::unique_ptr<Place> place, int64_t revision)
@@ -110,6 +153,7 @@ Holding::Holding(std::unique_ptr<Place> place, int64_t revision)
   state_->fence = {.key = place->key(), .token = place->token()};
   state_->place = std::move(place);
   state_->lease->AddHolder();
+  state_->Log(/*is_warning=*/false, "has begun");
   state_->guard = state_->core->Start(Guard(state_, revision));
 }
 
@@ -122,19 +166,38 @@ Holding::~Holding() {
   });
 }
 
+void Holding::Abandon(Duration delay) const {
+  state_->ended = true;
+  state_->core->Post([state = state_, delay] {
+    state->core->Stop(std::exchange(state->guard, 0));
+    state->Lose(kEndedByException);
+    state->place->LeaveAfter(delay);
+  });
+}
+
+void Holding::OnChange(std::function<void()> changed) const {
+  state_->core->Post([state = state_, function = std::move(changed)] {
+    state->on_change = function;
+    state->on_change();
+  });
+}
+
 // Notices when somebody deletes or replaces the key or asks for a step-down, and when the cluster
 // is restored.
 Co<void> Holding::Guard(std::shared_ptr<State> state, int64_t revision) {
   Core& core = *state->core;
   Signal changed(&core.lane());
   const Lease::Listener listener(*state->lease, [&changed, &state] {
-    if (state->place->PrecedesRestore()) state->Lose();
+    if (state->place->PrecedesRestore()) state->Lose(state->CauseOfLoss());
+    if (state->on_change) state->on_change();
     changed.Set();
   });
   const std::string request = StepDownKey(state->fence.key);
+  const std::string force = ForceKey(state->fence.key);
   const Keys watched = Keys::Range(state->fence.key, request + '\0');
-  const KeyWatch::Ends on_deletion = [&state, &request](const wire::Event& deletion) {
-    if (deletion.kv().key() == request) BeginStop(state);
+  const KeyWatch::Ends on_deletion = [&state, &request, &force](const wire::Event& deletion) {
+    if (deletion.kv().key() == force) BeginStop(state, StopCause::kForcedStepDown);
+    if (deletion.kv().key() == request) BeginGrace(state, StopCause::kStepDown);
     return deletion.kv().key() == state->fence.key;
   };
   while (!state->ended && !state->place->PrecedesRestore()) {
@@ -158,32 +221,56 @@ Co<void> Holding::Guard(std::shared_ptr<State> state, int64_t revision) {
       break;
     }
   }
-  state->Lose();
+  // `ended` alone means that a release is on its way, which logs the end.
+  if (!state->ended || state->place->PrecedesRestore()) state->Lose(state->CauseOfLoss());
   if (!state->place->PrecedesRestore()) co_return;
   // The key may still exist. The holder gets the time to stop that TimeLeft has reported.
   co_await core.Sleep(state->lease->TimeLeft());
   state->place->Leave();
 }
 
-Co<absl::Status> Holding::WaitUntil(std::shared_ptr<State> state, bool near_its_end) {
+Co<absl::Status> Holding::WaitUntilLost(std::shared_ptr<State> state) {
   Signal changed(&state->core->lane());
   const Lease::Listener listener(*state->lease, [&changed] { changed.Set(); });
   const Waiting waiting(state.get(), &changed);
-  while (!state->ended && state->lease->state() != SessionState::kLost) {
-    const Duration spare = state->lease->TimeLeft() - StopMargin(state->lease->ttl());
-    if (near_its_end && (spare <= Duration::zero() || state->stopping())) break;
-    co_await changed.Wait(near_its_end ? spare : Duration::max());
+  while (!state->ended && state->lease->state() != SessionState::kLost) co_await changed.Wait();
+  co_return absl::OkStatus();
+}
+
+Co<absl::Status> Holding::WaitUntilStop(std::shared_ptr<State> state, Duration longest) {
+  const Clock& clock = state->core->clock();
+  const Instant until = After(clock.Now(), longest);
+  Signal changed(&state->core->lane());
+  const Lease::Listener listener(*state->lease, [&changed] { changed.Set(); });
+  const Waiting waiting(state.get(), &changed);
+  while (!state->ended && state->lease->state() != SessionState::kLost &&
+         state->stop_cause == StopCause::kNone) {
+    const Duration spare = state->SpareTime();
+    if (spare <= Duration::zero()) state->was_late = true;
+    const Duration wait = std::min({spare, until - clock.Now(), kRereadClock});
+    if (wait <= Duration::zero()) break;
+    co_await changed.Wait(wait);
   }
   co_return absl::OkStatus();
 }
 
-Co<absl::Status> Holding::Lost() { return WaitUntil(state_, /*near_its_end=*/false); }
-Co<absl::Status> Holding::NearsItsEnd() { return WaitUntil(state_, /*near_its_end=*/true); }
+Co<absl::Status> Holding::Lost() { return WaitUntilLost(state_); }
+Co<absl::Status> Holding::NearsItsEnd(Duration longest) { return WaitUntilStop(state_, longest); }
 
-Co<absl::Status> Holding::Release(Duration longest) {
+bool Holding::ShouldStop() const {
+  State& state = *state_;
+  if (state.ended || state.stop_cause != StopCause::kNone ||
+      state.lease->state() == SessionState::kLost || state.core->environment().InForkedChild()) {
+    return true;
+  }
+  if (state.SpareTime() <= Duration::zero()) state.was_late = true;
+  return state.was_late;
+}
+
+Co<absl::Status> Holding::Release(Duration longest, std::string_view failure) {
   const std::shared_ptr<State> state = state_;
   state->core->Stop(std::exchange(state->guard, 0));
-  state->Lose();
+  state->Lose(state->lease->state() == SessionState::kLost ? state->CauseOfLoss() : failure);
   Co<absl::Status> give_up = state->place->GiveUp(longest);
   absl::Status given_up = co_await give_up;
   co_return given_up;
@@ -192,8 +279,13 @@ Co<absl::Status> Holding::Release(Duration longest) {
 Co<absl::StatusOr<TxnResult>> Holding::Commit(Txn txn, Duration timeout) {
   const std::shared_ptr<State> state = state_;
   if (state->place->PrecedesRestore()) {
-    state->Lose();
+    state->Lose(state->CauseOfLoss());
     co_return NotHeld(state->fence);
+  }
+  if (const Op* put = FindBlockingPut(txn, state->place->name())) {
+    co_return absl::InvalidArgumentError(fmt::format(
+        "the key {:?} would block all later holders of {:?} for ever; use a key outside {:?}",
+        put->keys.first(), state->place->name(), state->place->name() + "/"));
   }
   Txn guarded;
   if (!SEEDED_BUG(kLockNotRechecked)) guarded.If(StillHeld(state->fence));
@@ -203,7 +295,7 @@ Co<absl::StatusOr<TxnResult>> Holding::Commit(Txn txn, Duration timeout) {
   absl::StatusOr<TxnResult> result = co_await commit;
   if (!result.ok()) co_return result.status();
   if (!result->succeeded) {
-    state->Lose();
+    state->Lose(state->CauseOfLoss());
     co_return NotHeld(state->fence);
   }
   TxnResult inner = *std::get<std::shared_ptr<const TxnResult>>(result->results[0]);
@@ -231,7 +323,7 @@ Co<absl::Status> Holding::SetValue(std::string value, Duration timeout) {
     const absl::StatusOr<TxnResult> result = co_await commit;
     if (!result.ok()) co_return result.status();
   }
-  state->Lose();
+  state->Lose(state->CauseOfLoss());
   co_return NotHeld(fence);
 }
 

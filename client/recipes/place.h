@@ -8,6 +8,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -16,7 +17,7 @@
 #include "client/core/lane_tools.h"
 #include "client/core/lease.h"
 #include "client/recipes/key_watch.h"
-#include "conclave/hold.h"
+#include "conclave/election.h"
 
 namespace conclave::core {
 
@@ -47,6 +48,7 @@ class Place {
   Place(const Place&) = delete;
   Place& operator=(const Place&) = delete;
 
+  const std::string& name() const { return where_.name; }
   const std::string& key() const { return where_.key; }
   const std::string& marker() const { return where_.marker; }
   // Continues without a marker. Returns false if there was none.
@@ -69,11 +71,13 @@ class Place {
   // OK once the key is gone for certain. After an error it may be repeated.
   Co<absl::Status> GiveUp(Duration longest);
   // Likewise, and nobody waits for it.
-  void Leave();
+  void Leave() { LeaveAfter(Duration::zero()); }
+  // Likewise, but the key stays for `delay`, even if its session or the client is closed.
+  void LeaveAfter(Duration delay);
 
  private:
   static Co<absl::Status> Remove(Where where, int64_t token, Duration longest);
-  static Co<void> Withdraw(Where where, int64_t token);
+  static Co<void> Withdraw(Where where, int64_t token, Duration delay);
 
   Where where_;
   const std::weak_ptr<Core> core_;
@@ -82,6 +86,27 @@ class Place {
   bool gone_ = false;
 };
 
+// Why a holder was asked to stop.
+enum class StopCause {
+  kNone,
+  // The hold is renewed for its grace period.
+  kShutdown,
+  kStepDown,
+  // The hold is not renewed any more.
+  kForcedStepDown,
+  kRequested,
+  kWatchdog,
+  kGraceEnded,
+};
+
+// Returns a clause such as "the watchdog expired". For kNone it blames the renewals.
+std::string_view TextOf(StopCause cause);
+inline constexpr std::string_view kEndedByException = "an exception ended the work";
+
+// A hold works until it is asked to stop. A shutdown or a step-down makes it *finishing*: it is
+// renewed for its grace period. The end of that period, or any other request, makes it *stopping*:
+// its deadline is fixed. It has *ended* once it is released or lost. It never returns to an earlier
+// state, and never ends by request before a deadline that TimeLeft has reported.
 class Holding {
  public:
   // Owns as of `revision`. Lane.
@@ -102,12 +127,25 @@ class Holding {
   // Nobody is told any more that it holds.
   void End() const { state_->ended = true; }
   // These work as Hold's functions do. Duration::max() turns the watchdog off.
+  bool ShouldStop() const;
   void RequestStop() const;
   void ResetWatchdog(Duration timeout) const;
-  // Requests a stop after `grace`, whatever the watchdog does.
-  void StopAfter(Duration grace) const;
-  // Returns true once a stop request has taken effect.
+  // Sets the grace period of later requests. With 0, they end the renewals at once.
+  void SetGrace(Duration grace) const { state_->grace = grace; }
+  // Begins the grace period, unless the holder was already asked to stop.
+  void ShutDown() const { BeginGrace(state_, StopCause::kShutdown); }
+  // Returns the cause of the state: finishing or stopping.
+  StopCause stop_cause() const { return state_->stop_cause; }
   bool stopping() const { return state_->stopping(); }
+  // Returns true after a stop request or late renewals.
+  bool was_asked() const { return state_->was_asked(); }
+  Duration ttl() const { return state_->lease->ttl(); }
+  // Ends the hold now, but lets the next holder start only after `delay`.
+  void Abandon(Duration delay) const;
+  // Calls `changed` on the lane after each renewal and each change of the state.
+  void OnChange(std::function<void()> changed) const;
+  // The value of std::uncaught_exceptions when the user got the hold.
+  int& exceptions_at_start() { return exceptions_at_start_; }
   // Lets the lease be renewed only within `window` from now, until the next call.
   void RenewFor(Duration window) const;
 
@@ -115,9 +153,11 @@ class Holding {
 
   // OK once it is lost for good.
   Co<absl::Status> Lost();
-  // OK once a third of the time to live is left, a stop is requested, or it is lost.
-  Co<absl::Status> NearsItsEnd();
-  Co<absl::Status> Release(Duration longest);
+  // OK once a third of the time to live is left, a stop is requested, it is lost, or `longest` has
+  // passed.
+  Co<absl::Status> NearsItsEnd(Duration longest = Duration::max());
+  // `failure` is for the log, and empty after an ordinary end of the work.
+  Co<absl::Status> Release(Duration longest, std::string_view failure = {});
   Co<absl::Status> SetValue(std::string value, Duration timeout);
   // Done only while it holds; nothing of `txn` is done else.
   Co<absl::StatusOr<TxnResult>> Commit(Txn txn, Duration timeout);
@@ -131,17 +171,28 @@ class Holding {
     // On the core's clock: when the watchdog fires, and when a stop request ends the hold.
     std::atomic<Instant> progress_by{kNever};
     std::atomic<Instant> stop_by{kNever};
+    std::atomic<StopCause> stop_cause{StopCause::kNone};
+    std::atomic<Duration> grace{Election::kDefaultGrace};
+    std::atomic<bool> was_late{false};  // the holder has seen only a third of the TTL left
     // Lane.
     bool counts_as_holder = true;  // see Lease::AddHolder
     bool has_watchdog = false;
     std::unique_ptr<Place> place;
     uint64_t guard = 0;  // the coroutine that watches the key
     std::vector<Signal*> waiting = {};
+    std::function<void()> on_change = nullptr;
 
     bool stopping() const { return stop_by.load() != kNever; }
+    bool was_asked() const { return stop_cause != StopCause::kNone || was_late; }
     Duration TimeLeft() const;
+    // Returns the time until only a third of the TTL is left.
+    Duration SpareTime() const { return lease->TimeLeft() - StopMargin(lease->ttl()); }
     void Notify();
-    void Lose();
+    // Ends the hold. `failure` is as for Release.
+    void Lose(std::string_view failure = {});
+    // Returns why the store no longer has the key.
+    std::string_view CauseOfLoss() const;
+    void Log(bool is_warning, std::string_view event) const;
   };
 
   // Registers a signal that is set whenever the state changes.
@@ -161,15 +212,18 @@ class Holding {
 
   static Co<void> Guard(std::shared_ptr<State> state, int64_t revision);
   // In stop_request.cc.
-  static void BeginStop(const std::shared_ptr<State>& state);
+  static void BeginGrace(const std::shared_ptr<State>& state, StopCause cause);
+  static void BeginStop(const std::shared_ptr<State>& state, StopCause cause);
   static Co<void> EndAtDeadline(std::shared_ptr<State> state);
   static Co<void> StopAt(std::shared_ptr<State> state, Instant time);
   static Co<void> Watchdog(std::shared_ptr<State> state);
 
-  static Co<absl::Status> WaitUntil(std::shared_ptr<State> state, bool near_its_end);
+  static Co<absl::Status> WaitUntilLost(std::shared_ptr<State> state);
+  static Co<absl::Status> WaitUntilStop(std::shared_ptr<State> state, Duration longest);
 
   const std::shared_ptr<State> state_;
   const int64_t revision_;
+  int exceptions_at_start_ = 0;
 };
 
 }  // namespace conclave::core

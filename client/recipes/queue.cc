@@ -2,14 +2,17 @@
 
 #include <fmt/format.h>
 
+#include <string_view>
 #include <utility>
 #include <vector>
 
 #include "base/seeded_bug.h"
+#include "base/text.h"
 #include "client/core/key_calls.h"
 #include "client/core/outcome.h"
 #include "client/core/patience.h"
 #include "client/core/wire.h"
+#include "client/recipes/step_down.h"
 
 namespace conclave::core {
 namespace {
@@ -24,6 +27,8 @@ struct Standing {
   bool owns = false;
   std::vector<Keys> waits_for = {};  // one of them must go first
   int64_t older = 0;                 // of a semaphore: the number of keys before the own one
+  std::string blockage = {};         // for the log: the result of BlockageOf for an older key
+  std::string ahead = {};            // for the log: the key directly before the own one
 };
 
 using Looked = absl::StatusOr<Standing>;
@@ -72,6 +77,8 @@ Co<Looked> Enter(const QueueRules& rules, Place& place, Duration timeout) {
   const wire::RangeResponse& first = response->responses(1).response_range();
   if (absl::Status status = CheckValue(rules, first); !status.ok()) co_return status;
   standing.owns = first.kvs_size() == 0 || first.kvs(0).create_revision() >= place.token();
+  if (!standing.owns)
+    standing.blockage = BlockageOf(rules.name, first.kvs(0).key(), first.kvs(0).lease());
   co_return standing;
 }
 
@@ -83,7 +90,7 @@ Co<Looked> Look(const QueueRules& rules, Place& place, Duration timeout) {
   before =
       AheadOf(rules, /*newest_first=*/true, rules.places > 1 ? rules.places + kCountedWaiters : 1);
   before.set_max_create_revision(place.token() - 1);
-  before.set_keys_only(true);
+  before.set_keys_only(!place.core().has_logger());  // etcd may omit the lease with the value
   Co<absl::StatusOr<wire::TxnResponse>> commit =
       Commit(place.core(), std::move(txn), Repeat::kFreely, timeout);
   const absl::StatusOr<wire::TxnResponse> response = co_await commit;
@@ -94,6 +101,10 @@ Co<Looked> Look(const QueueRules& rules, Place& place, Duration timeout) {
                   !SEEDED_BUG(kOwnKeyNotReadAgain);
   const wire::RangeResponse& older = response->responses(1).response_range();
   standing.owns = !standing.gone && older.kvs_size() < rules.places;
+  if (place.core().has_logger() && !standing.gone && !standing.owns) {
+    standing.ahead = older.kvs(0).key();
+    standing.blockage = BlockageOf(rules.name, standing.ahead, older.kvs(0).lease());
+  }
   if (!SEEDED_BUG(kCampaignOutlivesSession)) standing.waits_for.emplace_back(place.key());
   if (rules.places > 1) {
     standing.older = older.kvs_size();
@@ -123,24 +134,6 @@ std::unique_ptr<KeyWatch> WatchQueue(const QueueRules& rules, const Standing& st
                                     standing.revision, changed, can_enter);
 }
 
-// Until a look may show something else.
-Co<void> WaitForChange(const QueueRules& rules, const Standing& standing, Place& place) {
-  Core& core = place.core();
-  const Lease& lease = place.lease();
-  Signal changed(&core.lane());
-  const Lease::Listener listener(lease, [&changed] { changed.Set(); });
-  if (standing.owns) {
-    // Only the session is in doubt.
-    while (lease.state() == SessionState::kInDoubt) co_await changed.Wait();
-    co_return;
-  }
-  const std::unique_ptr<KeyWatch> watch = WatchQueue(rules, standing, place, &changed);
-  while (!watch->over() &&
-         (lease.state() != SessionState::kLost || SEEDED_BUG(kCampaignOutlivesSession))) {
-    co_await changed.Wait();
-  }
-}
-
 // A place that has been put into the queue, and what was seen then. None: try again.
 struct Entered {
   std::unique_ptr<Place> place;
@@ -163,6 +156,11 @@ class Turn {
   Co<absl::Status> Open();
   // Whether a request that has failed is to be sent again, now.
   Co<bool> TriesAgain(absl::Status failed);
+  // Until a look may show something else.
+  Co<void> WaitForChange(const Standing& standing, Place& place);
+  // Logs why the turn has not come, unless that was the last message.
+  void LogWait(LogMessage kind, std::string cause);
+  void LogStanding(const Standing& standing);
 
   Core& core_;
   const QueueRules rules_;
@@ -170,11 +168,49 @@ class Turn {
   const bool patient_;
   std::shared_ptr<Lease> lease_;
   Backoff pause_;
+  std::string logged_cause_;
 };
 
+void Turn::LogWait(LogMessage kind, std::string cause) {
+  if (!core_.has_logger() || cause == logged_cause_) return;
+  logged_cause_ = std::move(cause);
+  kind.name = rules_.name;
+  kind.text = fmt::format("waiting for {:?}: {}", rules_.name, logged_cause_);
+  core_.Log(std::move(kind));
+}
+
+void Turn::LogStanding(const Standing& standing) {
+  if (!standing.blockage.empty())
+    return LogWait({.is_warning = true, .is_blocked = true}, standing.blockage);
+  if (standing.ahead.empty()) return;
+  LogWait({}, fmt::format("{:?} is ahead in the queue", standing.ahead));
+}
+
+Co<void> Turn::WaitForChange(const Standing& standing, Place& place) {
+  const Lease& lease = place.lease();
+  Signal changed(&core_.lane());
+  const Lease::Listener listener(lease, [&changed] { changed.Set(); });
+  // For the owner, only the session is in doubt.
+  const std::unique_ptr<KeyWatch> watch =
+      standing.owns ? nullptr : WatchQueue(rules_, standing, place, &changed);
+  while (watch == nullptr ? lease.state() == SessionState::kInDoubt
+                          : !watch->over() && (lease.state() != SessionState::kLost ||
+                                               SEEDED_BUG(kCampaignOutlivesSession))) {
+    if (lease.live()) {
+      LogStanding(standing);
+    } else {
+      LogWait({.is_warning = true}, "no member has renewed the lease within its TTL");
+    }
+    co_await changed.Wait(core_.has_logger() && lease.live() ? lease.TimeLeft() : Duration::max());
+  }
+}
+
 Co<bool> Turn::TriesAgain(absl::Status failed) {
+  if (!IsPassing(failed) && (!patient_ || !IsTemporary(failed))) co_return false;
+  // The text of a rate limit changes every time.
+  LogWait({.is_warning = true}, IsRateLimited(failed) ? "a rate limit rejects the requests"
+                                                      : fmt::format("{:?}", MessageOf(failed)));
   if (IsPassing(failed)) co_return true;
-  if (!patient_ || !IsTemporary(failed)) co_return false;
   if (IsOutOfSpace(failed) && SEEDED_BUG(kSpaceNotWaitedFor)) co_return false;
   const Duration pause = IsOutOfSpace(failed) ? kUntilSpace : pause_.Next();
   co_await core_.Sleep(pause);
@@ -254,6 +290,7 @@ Co<absl::StatusOr<Entered>> Turn::Stand() {
 Co<absl::StatusOr<std::shared_ptr<Holding>>> Turn::Wait(Entered entered) {
   std::unique_ptr<Place> place = std::move(entered.place);
   Standing standing = std::move(entered.standing);
+  LogStanding(standing);
   while (!standing.gone) {
     if (place->PrecedesRestore()) {
       // The place's destructor deletes the key, or revokes a lease of its own.
@@ -265,7 +302,7 @@ Co<absl::StatusOr<std::shared_ptr<Holding>>> Turn::Wait(Entered entered) {
     }
     // Enter has not told whom to wait for.
     if (standing.owns || !standing.waits_for.empty()) {
-      co_await WaitForChange(rules_, standing, *place);
+      co_await WaitForChange(standing, *place);
     }
     const bool lost = place->lease().state() == SessionState::kLost;
     if (lost && !SEEDED_BUG(kCampaignOutlivesSession)) co_return nullptr;
@@ -290,6 +327,23 @@ Co<absl::StatusOr<std::shared_ptr<Holding>>> Turn::Wait(Entered entered) {
 }
 
 }  // namespace
+
+std::string BlockageOf(const std::string& name, const std::string& key, int64_t lease) {
+  if (lease == 0) {
+    return fmt::format("the key {:?} has no lease and never expires; delete it or use another name",
+                       key);
+  }
+  const std::string_view rest = std::string_view(key).substr(name.size() + 1);
+  if (IsCandidateKey(name, key) || rest.starts_with("read/") || rest.starts_with("write/") ||
+      rest.ends_with(StepDownKey("")) || rest == "hold-at-least" ||
+      name.starts_with("config.conductor/")) {
+    return "";
+  }
+  return fmt::format(
+      "the key {:?} is no candidate's, and blocks until its lease ends; delete it or use another "
+      "name",
+      key);
+}
 
 Co<absl::StatusOr<std::shared_ptr<Holding>>> WaitForTurn(Core& core, QueueRules rules,
                                                          SessionChoice session) {

@@ -30,6 +30,10 @@ struct SessionChoice {
   Duration timeout = Seconds(5);  // of single calls
 };
 
+// Returns why a key under NAME/ blocks the queue although it is no holder's or waiter's, with the
+// remedy. Returns an empty string for the keys that elections and locks write themselves.
+std::string BlockageOf(const std::string& name, const std::string& key, int64_t lease);
+
 // Stands in the queue until it owns, through lost sessions. Destroyed before, it leaves no key.
 Co<absl::StatusOr<std::shared_ptr<Holding>>> WaitForTurn(Core& core, QueueRules rules,
                                                          SessionChoice session);

@@ -18,13 +18,15 @@ constexpr Duration kRepeatStepDown = Seconds(2);
 constexpr Duration kStepDownTtl = Seconds(5);
 
 // Creates and deletes the request key. The transaction fails if the leader's key is gone.
-Co<absl::StatusOr<TxnResult>> SendStepDown(Core& core, const Candidate& leader, Duration timeout) {
+Co<absl::StatusOr<TxnResult>> SendStepDown(Core& core, const Candidate& leader, bool force,
+                                           Duration timeout) {
   Co<absl::StatusOr<std::shared_ptr<Lease>>> grant = Lease::Grant(core, kStepDownTtl, timeout);
   const absl::StatusOr<std::shared_ptr<Lease>> lease = co_await grant;
   if (!lease.ok()) co_return lease.status();
   Txn txn;
   txn.If(StillHeld(leader.fence))
       .Then(PutOp(StepDownKey(leader.fence.key), leader.value, {.lease = (*lease)->id()}));
+  if (force) txn.Then(PutOp(ForceKey(leader.fence.key), leader.value, {.lease = (*lease)->id()}));
   Co<absl::StatusOr<TxnResult>> commit = Commit(core, std::move(txn), Repeat::kFreely, timeout);
   absl::StatusOr<TxnResult> result = co_await commit;
   co_return result;  // the lease's destructor revokes it
@@ -32,7 +34,7 @@ Co<absl::StatusOr<TxnResult>> SendStepDown(Core& core, const Candidate& leader, 
 
 }  // namespace
 
-Co<absl::StatusOr<std::optional<Candidate>>> StepDown(Core& core, std::string name,
+Co<absl::StatusOr<std::optional<Candidate>>> StepDown(Core& core, std::string name, bool force,
                                                       Duration timeout) {
   absl::StatusOr<std::optional<Candidate>> leader;
   while (true) {
@@ -47,7 +49,7 @@ Co<absl::StatusOr<std::optional<Candidate>>> StepDown(Core& core, std::string na
                                             name);
   }
   while (true) {
-    Co<absl::StatusOr<TxnResult>> send = SendStepDown(core, **leader, timeout);
+    Co<absl::StatusOr<TxnResult>> send = SendStepDown(core, **leader, force, timeout);
     const absl::StatusOr<TxnResult> sent = co_await send;
     // A caller that repeated the whole step-down after an error could depose the successor too.
     // NotFound means that the request's lease has expired in an outage.

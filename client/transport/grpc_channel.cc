@@ -8,6 +8,7 @@
 #endif
 
 #include <algorithm>
+#include <atomic>
 #include <limits>
 
 #include "client/transport/grpc_tls.h"
@@ -18,6 +19,8 @@ namespace {
 
 // etcd closes connections that ping more often than every 5 s.
 constexpr Duration kPingInterval = Seconds(6);
+
+std::atomic<bool> expects_little_traffic = false;
 
 struct ChannelLimits {
   Duration connect;
@@ -69,6 +72,7 @@ grpc::ChannelArguments MakeArguments(const ChannelLimits& limits) {
   set_time(GRPC_ARG_KEEPALIVE_TIME_MS, kPingInterval);
   set_time(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, limits.ping);
   arguments.SetInt(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0);  // without limit
+  if (expects_little_traffic) arguments.SetInt(GRPC_ARG_HTTP2_BDP_PROBE, 0);
 #if GRPC_CPP_VERSION_MAJOR > 1 || GRPC_CPP_VERSION_MINOR > 51
   // A current gRPC ignores the keepalive timeout (https://github.com/grpc/grpc/pull/39239), and has
   // one timeout for all pings. A ping that measures the bandwidth waits behind a large response and
@@ -82,6 +86,8 @@ grpc::ChannelArguments MakeArguments(const ChannelLimits& limits) {
 }
 
 }  // namespace
+
+void ExpectLittleTraffic() { expects_little_traffic = true; }
 
 absl::StatusOr<ChannelFactory> ChannelFactory::For(const std::string& endpoint,
                                                    const GrpcTransportOptions& options,

@@ -21,6 +21,10 @@ struct GrpcTransportOptions {
   Duration connect_limit = Seconds(10);
 };
 
+// Makes the later connections of this process skip gRPC's bandwidth probes, which wake it several
+// times a second. Large responses then take longer on a long link. Any thread.
+void ExpectLittleTraffic();
+
 // Returns a transport that is used and destroyed on `loop`. The loop must outlive it and its
 // connections. Any thread.
 std::unique_ptr<Transport> MakeGrpcTransportOnLoop(GrpcLoop* loop, GrpcTransportOptions options);

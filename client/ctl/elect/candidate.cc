@@ -23,21 +23,27 @@
 #include "client/ctl/elect/line_channel.h"
 #include "client/ctl/elect/member_memory.h"
 #include "client/ctl/elect/record_sweeper.h"
+#include "client/ctl/elect/term_record.h"
 #include "client/ctl/elect/while_held.h"
 #include "client/ctl/go_text.h"
 #include "client/ctl/guard/link.h"
 #include "client/ctl/wait.h"
 #include "client/ctl/wait_for_hold.h"
 #include "client/recipes/place.h"
+#include "client/transport/grpc_transport.h"
 #include "conclave/election.h"
 
 namespace conclave::ctl {
 namespace {
 
+using core::StopCause;
 using std::chrono::milliseconds;
 
-// A renewal or a loss reaches the service this much later at most.
-constexpr int kTickMs = 50;
+constexpr int kProtocolMax = 3;
+// A deadline that has moved by less than this is no renewal, but rounding.
+constexpr milliseconds kRenewalMin{50};
+// The exit of a forked process causes no event here.
+constexpr milliseconds kLookForForksMax{50};
 constexpr milliseconds kFirstNoticeAfter{1000};
 constexpr milliseconds kNoticeEvery{5000};
 
@@ -63,7 +69,7 @@ class ServiceTerm {
       : tool_(tool),
         signals_(signals),
         channel_(channel),
-        members_(tool.client(), tool.options().endpoints),
+        members_(tool.client(), tool.options().endpoints, changed_),
         election_(tool.client(), name, {.value = value, .ttl = lease.ttl()}),
         waiter_(tool, signals, name, std::nullopt),
         requests_(channel),
@@ -71,8 +77,10 @@ class ServiceTerm {
         delay_(lease.delay()),
         service_(service),
         settings_(settings) {
-    if (service >= 0 && settings.protocol >= 2) record_ = lease.CreateRecord(tool.client());
-    if (record_) channel_.Send({"record", record_->path});
+    if (service < 0 || settings.protocol < 2) return;
+    if (std::optional<core::LeaseRecord> record = lease.CreateRecord(tool.client())) {
+      record_.emplace(tool.client(), *std::move(record));
+    }
   }
 
   // Blocks until the term is over, and returns the exit status. Throws Failure if the campaign
@@ -86,14 +94,15 @@ class ServiceTerm {
       requests_.Advance(granted() ? &*hold_ : nullptr);
       HandleEvents();
       if (channel_.closed()) Stop("the connection to the service was closed");
-      if (finishing_since_ && BootMs() - *finishing_since_ >= settings_.grace) {
-        Stop("the grace period ended");
-      }
-      over_ = over_ || (granted() && !hold_->Holds());
+      if (granted()) ReportStopRequest();
+      // Nothing can end the wait for the deadline early, and a service manager waits for this exit.
+      const bool is_orphan = terminated_ && channel_.closed() && service_ < 0;
+      over_ = over_ || is_orphan || (granted() && !hold_->Holds());
     }
     // After a restore, a hold is lost while its key still keeps other candidates waiting.
     const bool may_revoke = service_stopped_ || BootMs() >= deadline_;
     if (may_revoke) RecordEndOfWork(tool_.client());
+    if (may_revoke && record_) record_->Discard();
     if (hold_ && may_revoke) static_cast<void>(hold_->Release().Wait());  // or else it expires
     requests_.CancelAll();
     if (status_ == kDone) channel_.Send({"ended"});
@@ -117,11 +126,12 @@ class ServiceTerm {
 
   // Keeps a place in the queue while the service answers, and reports why the wait takes long.
   void Campaign() {
-    if (Silence() > ttl_ / 2 || (hold_ && !hold_->Holds())) {
+    if (hold_ && !hold_->Holds()) hold_.reset();
+    if (Silence() > ttl_ / 2) {
       campaign_.reset();
       hold_.reset();
     } else if (!campaign_ && !hold_) {
-      campaign_.emplace(election_.Campaign());
+      campaign_.emplace(election_.CampaignWith({.grace = settings_.grace}));
     } else if (campaign_ && !look_ && BootMs() >= next_look_) {
       look_.emplace(waiter_.Look());
       next_look_ = BootMs() + kNoticeEvery;
@@ -132,13 +142,13 @@ class ServiceTerm {
     // The clock comes first, so that a pause in between makes the deadline earlier.
     const milliseconds now = BootMs();
     const milliseconds left = hold_->TimeLeft();
-    const bool renewed = now + left > deadline_ + milliseconds(kTickMs);
+    const bool renewed = now + left > deadline_ + kRenewalMin;
     if (stopping_ || !renewed || left <= ttl_ / 3) return;
     if (!granted()) {
       if (left <= ttl_ / 2 || RenewalWindow().count() <= 0) return;
-      stop_request_.emplace(hold_->StopRequested());
+      if (record_) channel_.Send({"record", record_->Offer()});
       hold_->shared()->RenewFor(RenewalWindow());
-      ResetWatchdog();
+      hold_->ResetWatchdog(watchdog_);
       look_.reset();
     }
     deadline_ = now + left;
@@ -147,18 +157,49 @@ class ServiceTerm {
                    std::to_string(deadline_.count()), hold_->fence().ToString()});
   }
 
+  // Returns the time until the holder must stop unless the lease is renewed.
+  milliseconds SpareTime() const {
+    return hold_->TimeLeft() -
+           std::chrono::floor<milliseconds>(core::StopMargin(hold_->shared()->ttl()));
+  }
+
+  void ReportStopRequest() {
+    const StopCause cause = hold_->shared()->stop_cause();
+    const bool steps_down = cause == StopCause::kStepDown;
+    // Some services of earlier versions finish only if their process was asked to exit.
+    if (hold_->shared()->stopping() || (steps_down && settings_.protocol < 3)) {
+      Stop(std::string(core::TextOf(cause)));
+    } else if (SpareTime().count() <= 0) {
+      Stop(std::string(core::TextOf(StopCause::kNone)));
+    } else if (steps_down && !std::exchange(step_down_sent_, true)) {
+      channel_.Send({"finish", "step-down"});
+    }
+  }
+
+  // Returns how long the loop may sleep if no event occurs.
+  milliseconds TimeToNextStep() const {
+    const milliseconds now = BootMs();
+    // A leader's ping can wait for the next renewal, which wakes this thread anyway.
+    const milliseconds slack = granted() && !stopping_ ? ttl_ / 20 : milliseconds(0);
+    milliseconds wait = pinged_ ? ttl_ : next_ping_ + slack - now;
+    if (!granted() && (campaign_ || hold_)) wait = std::min(wait, ttl_ / 2 - Silence());
+    if (campaign_ && !look_) wait = std::min(wait, next_look_ - now);
+    if (hold_) wait = std::min(wait, granted() && !stopping_ ? SpareTime() : hold_->TimeLeft());
+    return std::clamp<milliseconds>(wait + milliseconds(1), milliseconds(1), std::chrono::hours(1));
+  }
+
   void HandleEvents() {
     pollfd events[] = {{service_, POLLIN, 0},  {signals_.fd(), POLLIN, 0},  channel_.InputEvent(),
                        channel_.OutputEvent(), {requests_.fd(), POLLIN, 0}, EventOf(campaign_),
-                       EventOf(look_),         EventOf(stop_request_)};
-    poll(events, std::size(events), kTickMs);
-    const auto& [death, signal, input, output, response, elected, looked, stop] = events;
+                       EventOf(look_),         {changed_.fd(), POLLIN, 0}};
+    poll(events, std::size(events), static_cast<int>(TimeToNextStep().count()));
+    const auto& [death, signal, input, output, response, elected, looked, changed] = events;
+    if (changed.revents != 0) changed_.Clear();
     if (output.revents != 0) channel_.Transmit();
     if (input.revents != 0) {
       for (const std::string& line : channel_.Receive()) HandleLine(line);
     }
-    if ((death.revents & POLLIN) != 0) return HandleDeath();
-    if (stop.revents != 0) Stop(CauseOfStopRequest());
+    if ((death.revents & POLLIN) != 0) return HandleCrash(/*waits_for_forks=*/true);
     if (const std::optional<int> number = signals_.Take()) HandleSignal(*number);
     if (response.revents != 0) requests_.Finish();
     if (elected.revents != 0) {
@@ -166,37 +207,33 @@ class ServiceTerm {
       campaign_.reset();
       if (!hold.ok()) tool_.Fail(hold.status());
       hold_ = *std::move(hold);
+      hold_->shared()->OnChange([wakeup = changed_] { wakeup.Set(); });
     } else if (looked.revents != 0) {
       waiter_.Report(look_->Take());
       look_.reset();
     }
   }
 
-  void ResetWatchdog() {
-    last_progress_ = BootMs();
-    hold_->ResetWatchdog(watchdog_);
-  }
-
-  const char* CauseOfStopRequest() const {
-    if (!hold_->shared()->stopping()) return "the lease was not renewed in time";
-    const bool expired = watchdog_.count() > 0 && BootMs() - last_progress_ >= watchdog_;
-    return expired ? "the watchdog expired" : "a step-down was requested";
-  }
-
   // A service manager sends the service's signals to this process too, also those for a reload.
   void HandleSignal(int signal) {
     if (settings_.protocol >= 2 && signal != SIGTERM && signal != SIGINT) return;
+    terminated_ = true;
     if (!granted() || settings_.protocol < 2) return Stop("conclavectl received a signal");
-    if (!finishing_since_) finishing_since_ = BootMs();
+    hold_->shared()->ShutDown();
     channel_.Send({"finish"});
   }
 
-  void HandleDeath() {
-    if (granted() && !service_stopped_) {
-      hold_->RequestStop();
-      std::this_thread::sleep_for(delay_);
+  // Blocks until the work of a service that has died or failed is over, or the lease is.
+  void HandleCrash(bool waits_for_forks) {
+    if (std::exchange(over_, true) || !granted()) return;
+    hold_->RequestStop();
+    milliseconds pause(1);
+    while (waits_for_forks && record_ && record_->IsMappedElsewhere()) {
+      if (!hold_->Holds()) return;
+      std::this_thread::sleep_for(std::exchange(pause, std::min(2 * pause, kLookForForksMax)));
     }
-    over_ = service_stopped_ = true;
+    std::this_thread::sleep_for(delay_);
+    service_stopped_ = true;
   }
 
   void HandleLine(const std::string& line) {
@@ -204,19 +241,23 @@ class ServiceTerm {
     const std::optional<std::vector<std::string>> fields = DecodeLine(line);
     std::int64_t number = 0;
     if (line == "pong" || line == "finishing") {
-      if (line == "finishing" && !finishing_since_) finishing_since_ = BootMs();
+      if (line == "finishing" && granted()) hold_->shared()->ShutDown();
       pinged_ = false;
       last_pong_ = BootMs();
       next_ping_ = last_pong_ + ttl_ / 10;
       if (granted()) hold_->shared()->RenewFor(RenewalWindow());
     } else if (line == "mapped" && record_) {
-      core::FastFailover::Of(tool_.client())->Attach(*std::exchange(record_, std::nullopt));
+      record_->OnMapped();
+    } else if (line == "unmapped") {
+      unmapped_ = true;
+    } else if (line == "crashed") {
+      HandleCrash(/*waits_for_forks=*/unmapped_);
     } else if (line == "resign") {
       over_ = service_stopped_ = true;
     } else if (fields && fields->size() == 2 && fields->at(0) == "watchdog" &&
                absl::SimpleAtoi(fields->at(1), &number) && number >= 0) {
       watchdog_ = milliseconds(number);
-      if (granted()) ResetWatchdog();
+      if (granted()) hold_->ResetWatchdog(watchdog_);
     } else if (status_ == kDone &&
                !(fields && (members_.Restore(*fields) || requests_.Add(*fields)))) {
       Reject("malformed line " + Quoted(line.substr(0, 80)));
@@ -232,7 +273,6 @@ class ServiceTerm {
   void Stop(const std::string& cause) {
     if (!granted()) over_ = true;
     if (over_ || std::exchange(stopping_, true)) return;
-    stop_request_.reset();
     hold_->RequestStop();
     if (status_ != kDone || !hold_->Holds()) return;
     if (settings_.protocol < 2) return channel_.Send({"stop"});
@@ -242,6 +282,7 @@ class ServiceTerm {
   Tool& tool_;
   const Signals& signals_;
   LineChannel& channel_;
+  const Wakeup changed_;  // the hold or the member list
   MemberMemory members_;
   const Election election_;
   HoldWaiter waiter_;
@@ -251,19 +292,19 @@ class ServiceTerm {
   const int service_;
   const ServiceSettings settings_;
 
-  std::optional<core::LeaseRecord> record_;  // until the service has mapped it
+  std::optional<TermRecord> record_;
   std::optional<Pollable<Hold>> campaign_;
   std::optional<Pollable<Listing>> look_;
   std::optional<Hold> hold_;
-  std::optional<Pollable<void>> stop_request_;
   milliseconds last_pong_ = BootMs();
   milliseconds next_ping_{0};
   milliseconds next_look_ = BootMs() + kFirstNoticeAfter;
   milliseconds deadline_{0};  // the last one that was sent
   milliseconds watchdog_{0};
-  milliseconds last_progress_{0};
-  std::optional<milliseconds> finishing_since_;
   bool pinged_ = false;
+  bool unmapped_ = false;    // the service no longer maps the record
+  bool terminated_ = false;  // this process has received SIGTERM or SIGINT
+  bool step_down_sent_ = false;
   bool stopping_ = false;
   bool service_stopped_ = false;  // it has resigned or died
   bool over_ = false;
@@ -281,10 +322,11 @@ class CandidateCommand : public Command {
   int Run(Tool& tool, const Words& words) override {
     if (words.All().size() != 1) throw Failure(kBadArguments, "candidate takes one election name");
     DetachFromService();
+    core::ExpectLittleTraffic();
     LineChannel channel;
     ServiceSettings settings;
     if (const char* const highest = std::getenv("CONCLAVE_ELECTION_PROTOCOL")) {
-      settings.protocol = std::clamp(std::atoi(highest), 1, 2);
+      settings.protocol = std::clamp(std::atoi(highest), 1, kProtocolMax);
     }
     const Signals signals(settings.protocol < 2 ? Signals::Set::kInterrupts
                                                 : Signals::Set::kForwarded);

@@ -2,7 +2,9 @@
 // They run on the process's first thread.
 #pragma once
 
+#include <chrono>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "client/ctl/command.h"
@@ -16,9 +18,14 @@ std::unique_ptr<Command> MakeCandidate();
 // Returns the command `group join`.
 std::unique_ptr<Command> MakeGroupJoin();
 
+struct StepDownFlags {
+  bool force = false;
+  std::optional<std::chrono::nanoseconds> wait;
+};
+
 // Run `elect --status` and `elect --step-down`, and return the exit status. They throw Failure.
 int PrintElection(Tool& tool, const std::string& name);
-int AskToStepDown(Tool& tool, const std::string& name);
+int AskToStepDown(Tool& tool, const std::string& name, const StepDownFlags& flags);
 // Runs `elect --sidecar` until a signal arrives. Throws Failure if the folder is unusable.
 int RunSidecar(Tool& tool);
 

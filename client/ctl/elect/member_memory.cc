@@ -9,9 +9,9 @@
 
 namespace conclave::ctl {
 
-MemberMemory::MemberMemory(const Client& client, std::string endpoints)
+MemberMemory::MemberMemory(const Client& client, std::string endpoints, const Wakeup& changed)
     : client_(client), endpoints_(std::move(endpoints)) {
-  const auto record = [unsent = unsent_,
+  const auto record = [unsent = unsent_, changed,
                        given = endpoints_](const wire::MemberListResponse& members) {
     const std::lock_guard lock(unsent->mutex);
     unsent->fields = {"members", given, std::to_string(members.header().cluster_id())};
@@ -19,6 +19,7 @@ MemberMemory::MemberMemory(const Client& client, std::string endpoints)
       if (member.islearner()) continue;
       for (const std::string& url : member.clienturls()) unsent->fields.push_back(url);
     }
+    changed.Set();
   };
   core::FollowCheckedMembers(client, record);
 }

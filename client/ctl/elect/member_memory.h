@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "client/ctl/elect/line_channel.h"
+#include "client/ctl/wait.h"
 #include "conclave/client.h"
 
 namespace conclave::ctl {
@@ -15,7 +16,8 @@ namespace conclave::ctl {
 class MemberMemory {
  public:
   // Makes the client follow the cluster's members. `endpoints` are those that it was given.
-  MemberMemory(const Client& client, std::string endpoints);
+  // Sets `changed` when there is a line to report.
+  MemberMemory(const Client& client, std::string endpoints, const Wakeup& changed);
 
   // Sends a `members` line if the list has changed since the last call.
   void Report(LineChannel& channel);

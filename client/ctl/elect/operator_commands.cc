@@ -10,6 +10,7 @@
 
 #include <nlohmann/json.hpp>
 #include "client/ctl/elect/commands.h"
+#include "client/ctl/elect/lease_flags.h"
 #include "client/ctl/go_text.h"
 #include "client/ctl/reservation.h"
 #include "client/recipes/step_down.h"
@@ -105,23 +106,30 @@ int PrintElection(Tool& tool, const std::string& name) {
   return kDone;
 }
 
-int AskToStepDown(Tool& tool, const std::string& name) {
+int AskToStepDown(Tool& tool, const std::string& name, const StepDownFlags& flags) {
+  CheckNotNegative("--wait", flags.wait);
   const bool json = ElectionAsJson(tool);
   const ElectionQueue before = ReadElection(tool, name);
   RequireLeader(name, before);
   const KeyValue& oldest = before.candidates[0];
   const std::string leader = Quoted(oldest.value.empty() ? oldest.key : oldest.value);
-  const auto limit = std::chrono::ceil<std::chrono::seconds>(
-      std::chrono::seconds(before.lease.grantedttl()) + tool.client().timeout());
-  Future<std::optional<Candidate>> request = Election(tool.client(), name).StepDown();
-  if (!request.WaitFor(std::chrono::seconds(1))) {
-    PrintNotice(fmt::format("waiting up to {} s for {} to stop", limit.count(), leader));
+  const std::chrono::seconds grace =
+      flags.force ? std::chrono::seconds(0) : Election::kDefaultGrace;
+  const auto limit = std::chrono::ceil<std::chrono::seconds>(flags.wait.value_or(
+      std::chrono::seconds(before.lease.grantedttl()) + grace + tool.client().timeout()));
+  const Election election(tool.client(), name);
+  Future<std::optional<Candidate>> request =
+      flags.force ? election.ForceStepDown() : election.StepDown();
+  constexpr std::chrono::seconds kSilentWait{1};
+  if (!request.WaitFor(kSilentWait)) {
+    PrintNotice(fmt::format("waiting up to {} s for {} to stop{}", limit.count(), leader,
+                            flags.force ? "" : "; if it hangs, add --force"));
   }
-  if (!request.WaitFor(limit)) {
+  if (!request.WaitFor(limit - kSilentWait)) {
     throw Failure(kError,
-                  fmt::format("cannot confirm that {} has stepped down; etcd's clients and "
+                  fmt::format("cannot confirm that {} has stepped down; {}etcd's clients and "
                               "releases before 0.4.0 ignore the request, so check with --status",
-                              leader));
+                              leader, flags.force ? "" : "its grace period may be longer, and "));
   }
   const absl::StatusOr<std::optional<Candidate>> former = request.Wait();
   if (!former.ok()) tool.Fail(former.status());

@@ -2,13 +2,14 @@
 
 #include <fmt/format.h>
 #include <poll.h>
+#include <sys/inotify.h>
 #include <unistd.h>
 
+#include <algorithm>
+#include <array>
 #include <chrono>
-#include <condition_variable>
 #include <filesystem>
 #include <map>
-#include <mutex>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -21,6 +22,8 @@
 #include "client/ctl/elect/commands.h"
 #include "client/ctl/guard/signals.h"
 #include "client/ctl/tool.h"
+#include "client/ctl/wait.h"
+#include "client/transport/grpc_transport.h"
 
 namespace conclave::ctl {
 namespace {
@@ -30,27 +33,43 @@ class RecordSweeper {
   RecordSweeper(Client client, Sweep sweep)
       : client_(std::move(client)), sidecar_(sweep == Sweep::kSidecar) {}
 
+  // The kernel reports the last close of a record just before it stops counting that writer, and a
+  // predecessor may still be exiting. So a scan is repeated at growing intervals.
   void Run(const std::string& folder, const std::stop_token& stop) {
-    std::mutex mutex;
-    std::unique_lock lock(mutex);
-    std::condition_variable_any stopped;
-    // A predecessor may still be exiting, so a candidate repeats its scan at growing intervals.
-    for (std::uint64_t round = 1; !stop.stop_requested(); ++round) {
-      if (sidecar_ || (round <= kLastScan && (round & (round - 1)) == 0)) Scan(folder);
-      bool busy = sidecar_ || round < kLastScan;
-      for (auto& [path, job] : jobs_) {
-        Advance(path, job);
-        busy = busy || !job.leases.empty();
+    const Wakeup stopped;
+    const std::stop_callback wake(stop, [&stopped] { stopped.Set(); });
+    const ScopedFd closes(sidecar_ ? inotify_init1(IN_CLOEXEC | IN_NONBLOCK) : -1);
+    std::chrono::milliseconds interval = kFirstRepeat;
+    Clock::time_point next_scan = Clock::now();
+    while (!stop.stop_requested()) {
+      if (Clock::now() >= next_scan) {
+        // Each scan renews the watch, because the folder may have been replaced.
+        const bool polls = sidecar_ && inotify_add_watch(closes.get(), folder.c_str(),
+                                                         IN_CLOSE_WRITE | IN_MOVED_TO) < 0;
+        Scan(folder);
+        const bool is_last = !sidecar_ && interval > kLastRepeat;
+        next_scan = is_last ? Clock::time_point::max() : Clock::now() + (polls ? kRound : interval);
+        interval = std::min(2 * interval, kLastRepeat * 2);
       }
-      if (!busy) return;
-      stopped.wait_for(lock, stop, kRound, [] { return false; });
+      const Clock::time_point until = std::min(next_scan, AdvanceJobs());
+      if (until == Clock::time_point::max()) return;
+      const auto wait = std::chrono::ceil<std::chrono::milliseconds>(until - Clock::now());
+      pollfd events[] = {{closes.get(), POLLIN, 0}, {stopped.fd(), POLLIN, 0}};
+      poll(events, std::size(events), static_cast<int>(std::max<std::int64_t>(0, wait.count())));
+      if (events[0].revents == 0) continue;
+      for (std::array<char, 4096> ignored{};
+           read(closes.get(), ignored.data(), ignored.size()) > 0;)
+        continue;
+      interval = kFirstRepeat;
+      next_scan = Clock::now();
     }
   }
 
  private:
   using Clock = std::chrono::steady_clock;
-  static constexpr std::chrono::milliseconds kRound{10};
-  static constexpr std::uint64_t kLastScan = 512;
+  static constexpr std::chrono::milliseconds kFirstRepeat{2};
+  static constexpr std::chrono::milliseconds kLastRepeat{2048};
+  static constexpr std::chrono::milliseconds kRound{10};  // where there is no event to wait for
   static constexpr std::chrono::milliseconds kRetryAfter{250};
   static constexpr std::chrono::hours kKeepForOthers{24};
 
@@ -98,6 +117,16 @@ class RecordSweeper {
     if ((*record)->leases.empty() || (job.leases.empty() && old)) unlink(path.c_str());
   }
 
+  // Returns when a job can advance again.
+  Clock::time_point AdvanceJobs() {
+    Clock::time_point next = Clock::time_point::max();
+    for (auto& [path, job] : jobs_) {
+      Advance(path, job);
+      if (!job.leases.empty()) next = std::min(next, job.call ? Clock::now() + kRound : job.due);
+    }
+    return next;
+  }
+
   void Advance(const std::string& path, Job& job) {
     if (job.leases.empty() || Clock::now() < job.due) return;
     const std::int64_t lease = job.leases.back().lease;
@@ -138,6 +167,7 @@ std::jthread SweepRecords(const Client& client, Sweep sweep) {
 int RunSidecar(Tool& tool) {
   const absl::StatusOr<std::string> folder = core::RecordFolder();
   if (!folder.ok()) throw Failure(kError, std::string(folder.status().message()));
+  core::ExpectLittleTraffic();
   AwaitTlsFiles(tool);
   const Signals signals;
   core::FollowCheckedMembers(tool.client());

@@ -202,7 +202,8 @@ class ElectRun : public RunCommand {
     flags.Text("--value", value_, "the value that observers of the election see");
     flags.Switch("--signal-main-only", process_rules_.signal_main_only,
                  "forward signals to the command's first process, and not to its workers");
-    flags.Seconds("--grace", grace_, "keep renewing the lease for this time after SIGTERM");
+    flags.Seconds("--grace", grace_,
+                  "keep renewing the lease for this time after SIGTERM or a step-down");
     health_.AddTo(flags);
   }
 

@@ -26,6 +26,7 @@
 #include "client/core/watcher_link.h"
 #include "client/ctl/elect/record_sweeper.h"
 #include "client/ctl/failure.h"
+#include "client/transport/grpc_transport.h"
 #include "conclave/client.h"
 
 namespace conclave::ctl {
@@ -131,6 +132,7 @@ int RunWatcher() {
 
   // The record is for the death of both processes. Until then, this one decides.
   const ScopedFd record(open(settings->record.c_str(), O_RDWR | O_CLOEXEC));
+  core::ExpectLittleTraffic();
   const Client client(settings->client);
   const std::jthread sweeper = SweepRecords(client, Sweep::kPredecessors);
   core::FollowCheckedMembers(client);

@@ -7,6 +7,7 @@
 
 #include <csignal>
 #include <cstdio>
+#include <string_view>
 #include <thread>
 
 #include "client/core/outcome.h"
@@ -20,7 +21,9 @@ namespace {
 class Renewals {
  public:
   Renewals(const Hold& hold, const HoldRules& rules, const Signals& signals)
-      : hold_(hold), rules_(rules), health_(rules.health, signals) {}
+      : hold_(hold), rules_(rules), health_(rules.health, signals) {
+    if (rules.grace) hold.shared()->SetGrace(*rules.grace);
+  }
 
   // Starts the grace period on SIGTERM. A service that shuts down may fail its health checks, so
   // they pause. They resume because a command may survive the signal, as a JVM does with SIGQUIT.
@@ -41,15 +44,18 @@ class Renewals {
     siginfo_t stopped{};
     waitid(P_PID, guardian, &stopped, WSTOPPED | WNOHANG);
     if (stopped.si_pid != 0) kill(guardian, SIGCONT);
-    health_.Poll(guardian, /*paused=*/terminated_at_ || InGrace(paused_at_));
+    const bool steps_down = hold_.shared()->stop_cause() == core::StopCause::kStepDown;
+    health_.Poll(guardian, /*paused=*/terminated_at_ || steps_down || InGrace(paused_at_));
     if (health_.failed() || (terminated_at_ && !InGrace(terminated_at_))) {
       stop_cause_ = health_.failed() ? "the health check failed" : "--grace ended after SIGTERM";
       hold_.RequestStop();
     }
-    return hold_.shared()->stopping();
+    return hold_.shared()->stop_cause() != core::StopCause::kNone;
   }
 
-  const char* stop_cause() const { return stop_cause_; }
+  std::string_view stop_cause() const {
+    return stop_cause_.empty() ? core::TextOf(hold_.shared()->stop_cause()) : stop_cause_;
+  }
 
  private:
   using Time = std::optional<std::chrono::nanoseconds>;
@@ -62,7 +68,7 @@ class Renewals {
   Time terminated_at_;
   Time paused_at_;
   std::int64_t passes_at_pause_ = 0;
-  const char* stop_cause_ = "a step-down was requested";
+  std::string_view stop_cause_;  // empty unless this class has requested the stop
 };
 
 }  // namespace
@@ -79,7 +85,7 @@ int RunWhileHeld(Tool& tool, const Signals& signals, const Hold& hold, const Hol
   command.on_signal = [&renewals](int signal) { renewals.HandleSignal(signal); };
   const auto end = RunGuarded(command, signals, rules.ttl, [&hold] { return hold.TimeLeft(); });
   if (!end.ok()) tool.Fail(end.status());
-  const bool asked = hold.shared()->stopping();
+  const bool asked = hold.shared()->stop_cause() != core::StopCause::kNone;
   if (end->survivors) {
     Warn(
         "cannot kill some processes of the command: they belong to another user, or are blocked in "

@@ -102,6 +102,10 @@ class Supervisor {
       // The guardian can exit with unread messages. That error precedes its last message.
       if (size < 0 && errno == ECONNRESET) continue;
       if (size != sizeof message) return KillAll(lost_at_.has_value());  // the guardian was killed
+      if (message.kind == FromGuardian::kStarted) {
+        command_ = message.command;
+        continue;
+      }
       if (message.kind == FromGuardian::kEnded) {
         kill(guardian_, SIGKILL);  // it has nothing left to do, and might be stopped
         waitpid(guardian_, nullptr, 0);
@@ -136,7 +140,7 @@ class Supervisor {
     while (const std::optional<int> signal = signals_.Take())
       held_back_.emplace_back(*signal, BootTime());
     const nanoseconds now = BootTime();
-    if (witness_) witness_->Poll();
+    if (witness_) witness_->Poll(command_);
     for (; !held_back_.empty(); held_back_.pop_front()) {
       const auto [signal, time] = held_back_.front();
       const bool delivered = witness_ && witness_->Take(signal, time);
@@ -197,6 +201,7 @@ class Supervisor {
   const std::function<milliseconds()>& time_left_;
   ScopedFd link_;
   pid_t guardian_ = -1;
+  pid_t command_ = -1;
   std::vector<Process> unrelated_;  // inherited through exec, such as the log filter of a script
   std::optional<SignalWitness> witness_;
   std::deque<std::pair<int, nanoseconds>> held_back_;  // signals, and when they arrived

@@ -86,6 +86,7 @@ class Guardian {
     end_.lost = tool_gone_ || lost_;
     if (end_.lost) return Finish(kCannotRun);
     if (!Start()) return Finish(kCannotRun);
+    Send({.kind = FromGuardian::kStarted, .command = pid_});
     while (true) {
       const nanoseconds next = asked_to_end_ ? KillAt() : std::min(AskAt(), linger_until_);
       itimerspec at{};

@@ -27,7 +27,7 @@ struct ToGuardian {
     kSignal,     // the tool got `signal`: it is for the command
     kDelivered,  // the command has received `signal` directly
     kContinue,   // the shell lets a stopped job go on
-    kStop,       // the command must end, but the hold still lasts until `until`
+    kStop,       // the command must end, but the hold still lasts, and may be renewed
   };
   Kind kind = kHeld;
   std::int32_t signal = 0;
@@ -37,10 +37,12 @@ struct ToGuardian {
 
 struct FromGuardian {
   enum Kind : std::int32_t {
+    kStarted,  // the command's process is `command`
     kStopped,  // by the terminal: the tool should stop as well
     kEnded,    // the last message
   };
   Kind kind = kEnded;
+  pid_t command = -1;
   CommandEnd end = {};
 };
 

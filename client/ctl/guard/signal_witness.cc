@@ -15,11 +15,29 @@
 
 namespace conclave::ctl {
 
-void SignalWitness::Poll() {
+bool SignalWitness::Follow(pid_t command) {
+  // A command that keeps changing its title would cause restarts without end.
+  constexpr int kChangesMax = 32;
+  constexpr std::size_t kLengthMax = 100'000;  // of one argument
+  if (command < 0 || changes_ > kChangesMax) return false;
+  std::ifstream file("/proc/" + std::to_string(command) + "/cmdline");
+  std::string line;
+  for (std::string word;
+       std::getline(file, word, '\0') && line.size() + word.size() < kLengthMax;) {
+    if (!word.empty()) line += " " + word;
+  }
+  if (line == command_line_) return false;
+  command_line_ = ++changes_ > kChangesMax ? "" : line;
+  return true;
+}
+
+void SignalWitness::Poll(pid_t command) {
+  const bool is_outdated = Follow(command);
   std::ifstream status("/proc/" + std::to_string(pid_) + "/status");
   for (std::string word; status >> word && word != "ShdPnd:";) continue;
   std::uint64_t pending = 0;
-  if (!(status >> std::hex >> pending) || pending == 0) return;
+  status >> std::hex >> pending;
+  if (pending == 0 && !is_outdated) return;
   for (int signal = 1; pending != 0; ++signal, pending >>= 1) {
     if ((pending & 1) != 0) received_[signal] = BootTime();
   }
@@ -43,7 +61,8 @@ void SignalWitness::Start() {
   for (const int fd : {STDOUT_FILENO, STDERR_FILENO}) launcher.Open("/dev/null", O_WRONLY, fd);
   launcher.NewProcessGroup();  // a signal for the tool's group does not reach the command
   launcher.BlockAllSignals();
-  if (launcher.Start("/bin/cat", {"cat"}, pid_) != 0) pid_ = -1;
+  // `cat` gets to the second operand only at the end of its input, and no such file can exist.
+  if (launcher.Start("/bin/cat", {"cat", "-", "/dev/null/" + command_line_}, pid_) != 0) pid_ = -1;
 }
 
 void SignalWitness::Stop() {

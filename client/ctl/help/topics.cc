@@ -32,6 +32,7 @@ constexpr std::pair<std::string_view, std::string_view> kCommandExamples[] = {
     {"elect", "conclavectl elect --listen scheduler"},
     {"elect", "conclavectl elect --status scheduler"},
     {"elect", "conclavectl elect --step-down scheduler"},
+    {"elect", "conclavectl elect --step-down --force scheduler"},
     {"elect run", "conclavectl elect run --signal-main-only scheduler -- ./scheduler"},
     {"elect run", "conclavectl elect run --fast-failover --health-check ./check api -- ./api"},
     {"candidate", "conclavectl candidate --ttl 5 scheduler"},

@@ -29,6 +29,9 @@ public final class Leader implements AutoCloseable {
   private long stopAt = Long.MAX_VALUE;
   private boolean finishing; // the work must end, but the lease is still renewed
   private boolean stopping;
+  private boolean taken; // campaign has returned the token, so the lease may be renewed
+  private boolean pinged; // a ping waits for its answer
+  private boolean completed;
   private MappedByteBuffer record; // shows other processes that the work may still run
   private String error = "conclavectl failed to start";
   private String[] answer;
@@ -41,7 +44,7 @@ public final class Leader implements AutoCloseable {
     String program = System.getenv().getOrDefault("CONCLAVECTL", "conclavectl");
     String pid = Long.toString(ProcessHandle.current().pid());
     var builder = new ProcessBuilder(program, "candidate", "--fast-failover=" + fastFailover, "--pid", pid, "--", name);
-    builder.environment().put("CONCLAVE_ELECTION_PROTOCOL", "2");
+    builder.environment().put("CONCLAVE_ELECTION_PROTOCOL", "3");
     child = builder.redirectError(ProcessBuilder.Redirect.INHERIT).start();
     if (members != null) send(members);
     new Thread(this::read, "conclave").start();
@@ -51,7 +54,19 @@ public final class Leader implements AutoCloseable {
   public synchronized long campaign() throws IOException, InterruptedException {
     while (token == 0 && !shouldStop()) wait(250);
     if (error != null && !shuttingDown) throw new IOException(error);
-    return shouldStop() ? 0 : token;
+    taken = !shouldStop();
+    answerPing();
+    return taken ? token : 0;
+  }
+
+  /** Ends the term unless it is called again in time. Before campaign, it counts from the election on. */
+  public void resetWatchdog(long millis) {
+    send("watchdog " + millis);
+  }
+
+  /** Marks the work as ended in order. Without this call, as after an exception, close counts as a crash. */
+  public synchronized void complete() {
+    completed = true;
   }
 
   /** Must be checked before each action, because the child may be paused. */
@@ -98,13 +113,17 @@ public final class Leader implements AutoCloseable {
     return answer[0].equals("ok") ? "ok" : answer[2] + ": " + decode(answer[3]);
   }
 
-  /** Resigns, so all work must have stopped. */
+  /** Resigns, so all work must have stopped. After a crash, the next leader waits for the failover delay. */
   @Override
   public void close() {
-    stop();
-    send("resign");
+    boolean crashed;
+    synchronized (this) {
+      stop();
+      crashed = taken && !completed;
+    }
+    send(crashed ? "crashed" : "resign");
     writer.shutdown();
-    child.onExit().completeOnTimeout(child, 2000, MILLISECONDS).join().destroyForcibly();
+    if (!crashed) child.onExit().completeOnTimeout(child, 2000, MILLISECONDS).join().destroyForcibly();
   }
 
   /** Reads CLOCK_BOOTTIME, rounded up. System.nanoTime stops while the machine is suspended. */
@@ -121,10 +140,18 @@ public final class Leader implements AutoCloseable {
   }
 
   private void send(String line) {
-    writer.submit(() -> {
-      child.outputWriter(UTF_8).append(line).append('\n').flush();
-      return null;
-    });
+    writer.submit(() -> write(line));
+  }
+
+  private Void write(String line) throws IOException {
+    child.outputWriter(UTF_8).append(line).append('\n').flush();
+    return null;
+  }
+
+  private void answerPing() {
+    if (!pinged || stopping || (token != 0 && !taken)) return;
+    pinged = false;
+    send(shuttingDown ? "finishing" : "pong");
   }
 
   private synchronized void stop() {
@@ -135,7 +162,7 @@ public final class Leader implements AutoCloseable {
   private void mapRecord(String path) {
     try (var file = FileChannel.open(Path.of(path), READ, WRITE)) {
       record = file.map(FileChannel.MapMode.READ_WRITE, 0, 1);
-      send("mapped");
+      write("mapped");
     } catch (IOException failure) {
       System.err.println("the TTL applies if the container dies: " + failure);
     }
@@ -155,11 +182,11 @@ public final class Leader implements AutoCloseable {
     if (fields[0].equals("members")) members = String.join(" ", fields);
     if (expiring()) return;
     switch (fields[0]) {
-      case "ready" -> error = fields[1].equals("2") ? null : "conclavectl must be 0.5.0 or later";
+      case "ready" -> error = !fields[1].equals("1") ? null : "conclavectl must be 0.5.0 or later";
       case "error" -> error = decode(fields[1]);
-      case "ping" -> send(shuttingDown ? "finishing" : "pong");
+      case "ping" -> pinged = true;
       case "finish" -> finishing = true;
-      case "record" -> mapRecord(decode(fields[1]));
+      case "record" -> writer.execute(() -> mapRecord(decode(fields[1])));
       case "ok", "failed" -> answer = fields;
       case "stop", "ended" -> stopping = true;
       case "leading" -> {
@@ -169,18 +196,22 @@ public final class Leader implements AutoCloseable {
       default -> { }
     }
     stopping |= error != null;
+    answerPing();
     notifyAll();
   }
 
   private static void leadOnce() throws IOException, InterruptedException {
     try (Leader lead = new Leader("scheduler", true)) {
+      lead.resetWatchdog(30_000);
       long token = lead.campaign();
       if (token != 0) System.out.println("leading with token " + token);
       while (!lead.shouldStop()) {
+        lead.resetWatchdog(30_000);
         String outcome = lead.put("jobs/owner", "java");
         if (!outcome.equals("ok")) System.err.println(outcome);
         lead.sleep(1000);
       }
+      lead.complete();
     }
   }
 

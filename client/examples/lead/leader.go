@@ -33,6 +33,9 @@ func bootMillis() int64 {
 // members holds the line that lets the next child find the cluster after its members were replaced.
 var members atomic.Value
 
+// Watchdog ends a term unless ResetWatchdog is called this often, from the election on. 0 is off.
+var Watchdog time.Duration
+
 // Term is one leadership.
 type Term struct {
 	Token   int64           // the fencing token
@@ -75,6 +78,11 @@ func (t *Term) Put(key, value string) error {
 	}
 }
 
+// ResetWatchdog reports that the work makes progress.
+func (t *Term) ResetWatchdog() {
+	go fmt.Fprintln(t.input, "watchdog", Watchdog.Milliseconds())
+}
+
 // mapRecord enables fast failover after the death of the whole container.
 func (t *Term) mapRecord(path string) {
 	file, err := os.OpenFile(path, os.O_RDWR, 0)
@@ -101,7 +109,7 @@ func (t *Term) read(output io.Reader, elected chan<- struct{}) error {
 			fields[i], _ = url.PathUnescape(fields[i])
 		}
 		switch kind := fields[0]; {
-		case kind == "ready" && fields[1] == "2":
+		case kind == "ready" && fields[1] != "1":
 			failure = nil
 		case kind == "ready":
 			return errors.New("conclavectl must be 0.5.0 or later")
@@ -132,7 +140,8 @@ func (t *Term) read(output io.Reader, elected chan<- struct{}) error {
 	}
 }
 
-// Lead campaigns, calls work if it is elected, and resigns once work has returned.
+// Lead campaigns, calls work if it is elected, and resigns once work has returned. A panic
+// counts as a crash, even if the caller recovers.
 // Set fastFailover only if no work can outlive this process, for example in a subprocess.
 func Lead(ctx context.Context, name string, fastFailover bool, work func(context.Context, *Term)) error {
 	program := os.Getenv("CONCLAVECTL")
@@ -140,7 +149,7 @@ func Lead(ctx context.Context, name string, fastFailover bool, work func(context
 		program = "conclavectl"
 	}
 	child := exec.Command(program, "candidate", "--fast-failover="+strconv.FormatBool(fastFailover), "--pid", strconv.Itoa(os.Getpid()), "--", name)
-	child.Env = append(os.Environ(), "CONCLAVE_ELECTION_PROTOCOL=2")
+	child.Env = append(os.Environ(), "CONCLAVE_ELECTION_PROTOCOL=3")
 	child.Stderr = os.Stderr
 	input, err := child.StdinPipe()
 	if err != nil {
@@ -156,20 +165,30 @@ func Lead(ctx context.Context, name string, fastFailover bool, work func(context
 	if line := members.Load(); line != nil {
 		fmt.Fprint(input, line)
 	}
+	fmt.Fprintln(input, "watchdog", Watchdog.Milliseconds())
 	term := &Term{input: input, answers: make(chan []string, 1)}
 	term.work, term.finish = context.WithCancel(ctx)
 	renewed, expire := context.WithCancel(context.Background())
 	term.ctx, term.stop = renewed, func() { expire(); term.finish() }
 	defer func() { syscall.Munmap(term.record) }()
-	elected, ended := make(chan struct{}), make(chan error)
+	elected, ended := make(chan struct{}), make(chan error, 1)
 	go func() { ended <- term.read(output, elected) }()
 	select {
 	case <-elected:
 	case <-term.work.Done():
 	}
+	returned := false
+	defer func() {
+		if !returned {
+			term.stop()
+			fmt.Fprintln(input, "crashed")
+			go func() { <-ended; child.Wait() }()
+		}
+	}()
 	if !term.ShouldStop() {
 		work(term.work, term)
 	}
+	returned = true
 	term.stop()
 	defer time.AfterFunc(2*time.Second, func() { child.Process.Kill() }).Stop()
 	defer child.Wait()
@@ -180,6 +199,7 @@ func Lead(ctx context.Context, name string, fastFailover bool, work func(context
 func work(ctx context.Context, term *Term) {
 	fmt.Println("leading with token", term.Token)
 	for !term.ShouldStop() {
+		term.ResetWatchdog()
 		if err := term.Put("jobs/owner", "go"); err != nil {
 			log.Print(err)
 		}
@@ -193,6 +213,7 @@ func work(ctx context.Context, term *Term) {
 func main() {
 	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer cancel()
+	Watchdog = 30 * time.Second
 	for ctx.Err() == nil {
 		if err := Lead(ctx, "scheduler", true, work); err != nil {
 			log.Fatal(err)

@@ -11,6 +11,6 @@ def work(lead: conclave.Lead) -> None:
         lead.wait(1)
 
 
-candidate = conclave.lead("scheduler", fast_failover=True)
+candidate = conclave.lead("scheduler", fast_failover=True, watchdog=30)
 signal.signal(signal.SIGTERM, lambda *_: candidate.cancel())
 candidate.run(work)

@@ -95,9 +95,18 @@ struct ClientOptions {
 struct FailoverOptions {
   // The time between the death and the revocation, in which requests to systems that check no
   // fencing token can finish. It does not extend a lease, so keep it below half the TTL.
+  // It also applies to a Hold that an exception destroys.
   std::chrono::milliseconds delay{0};
   // The path of conclavectl. If empty, the variable CONCLAVECTL is used, or else PATH.
   std::string program = {};
+};
+
+// Says why a candidate or lock waits, or why a hold must stop or has ended.
+struct LogMessage {
+  bool is_warning = false;  // false for the ordinary course of an election or lock
+  bool is_blocked = false;  // a key that is no candidate's must go before this process can hold
+  std::string name = {};    // of the election or lock
+  std::string text = {};    // one printable line, which includes the name
 };
 
 // A key prefix for a whole client. The client adds it to every key that it sends and removes it
@@ -217,6 +226,9 @@ class Client {
   Future<bool> Check(const Fence& fence) const;
   // Returns an observer of this client's connection to the cluster. Does not block or fail.
   ConnectionObserver ObserveConnection() const;
+  // Makes all copies report on their elections and locks, which are silent by default. Calls
+  // `logger` on the callback thread, until Close or the next SetLogger. Does not block or fail.
+  void SetLogger(std::function<void(const LogMessage&)> logger) const;
 
   // Calls any unary method, such as "/etcdserverpb.Maintenance/Status", and returns the serialized
   // response. Fails with the method's own errors.

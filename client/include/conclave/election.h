@@ -3,8 +3,8 @@
 // errors are described in client.h.
 //
 //   conclave::Election election(client, "jobs/leader", {.value = "host7"});
-//   absl::Status ended = election.Run([&](conclave::Hold& lead, std::stop_token stop) {
-//     while (!stop.stop_requested() && lead.Put("jobs/cursor", WorkOn()).Wait().ok()) {}
+//   absl::Status ended = election.Run([&](conclave::Hold& lead, std::stop_token) {
+//     while (!lead.ShouldStop() && lead.Put("jobs/cursor", WorkOn()).Wait().ok()) {}
 //   });
 #pragma once
 
@@ -61,15 +61,23 @@ class Observer {
   std::shared_ptr<core::Feed<Leadership>> state_;
 };
 
-// Called whenever this process leads. It should return soon after `stop` is requested, which
-// happens when Hold::StopRequested completes or Run is stopped. A separate thread requests it, so
-// blocked callbacks do not delay it.
+// Called whenever this process leads. It should return soon after Hold::ShouldStop turns true.
+// `stop` is then requested too, so that it can interrupt a wait. A separate thread requests it, so
+// blocked callbacks do not delay it, but just after a pause it lags behind ShouldStop.
 using LeadFunction = std::function<void(Hold& lead, std::stop_token stop)>;
+
+// The time limits of each leadership.
+struct TermOptions {
+  // How long the leadership is still renewed after a shutdown or a step-down has begun.
+  std::chrono::milliseconds grace{30000};
+  // Works as a call of Hold::ResetWatchdog at the moment of the election. 0 means no watchdog.
+  std::chrono::milliseconds watchdog{0};
+};
 
 // A leader election under one name.
 class Election {
  public:
-  static constexpr std::chrono::seconds kDefaultGrace{30};
+  static constexpr std::chrono::seconds kDefaultGrace{30};  // as in TermOptions
 
   // The constructors do no I/O and cannot fail. `options` may be omitted or a braced list.
   template <typename = void>
@@ -82,22 +90,32 @@ class Election {
   // so add Future::WithTimeout for a limit. Leaves no key if it is cancelled or times out.
   // FailedPrecondition: HoldOptions::session is lost, or already campaigns under this name.
   // InvalidArgument: the name is empty, or the session belongs to another client.
+  //
+  // An elected process must take the result within half the TTL: a thread waits for the Future, or
+  // the callback thread is free. Otherwise it gives way, and campaigns again once it is ready.
   Future<Hold> Campaign() const;
+  // Works as Campaign, with other time limits.
+  Future<Hold> CampaignWith(TermOptions term) const;
   // Campaigns and calls `lead` on this thread, in a loop. When `lead` returns, Run resigns and
   // campaigns again from the end of the queue. It pauses for a second if `lead` returned without a
   // stop request. Blocks until `stop` is requested and returns OK, or returns Campaign's error.
   // After `stop`, the leadership is renewed until `lead` returns, for kDefaultGrace at most.
+  // An exception from `lead` passes through, and counts as a crash (see ~Hold).
   absl::Status Run(const LeadFunction& lead, std::stop_token stop = {}) const;
   // Works as Run, with another grace period.
   absl::Status RunWithGrace(const LeadFunction& lead, std::stop_token stop,
                             std::chrono::milliseconds grace) const;
+  // Works as Run, with other time limits.
+  absl::Status RunWith(const LeadFunction& lead, std::stop_token stop, TermOptions term) const;
   // Returns the current leader, or nullopt if there is none.
   Future<std::optional<Candidate>> Leader() const;
-  // Asks the current leader, in any process, to stop (Hold::RequestStop). Returns that candidate
-  // once its leadership has ended, or nullopt if there is no leader. etcd's clients and releases
-  // before 0.4.0 ignore the request, so add Future::WithTimeout. Needs permission to write under
-  // the name.
+  // Asks the current leader, in any process, to finish its work within its grace period. Returns
+  // that candidate once its leadership has ended, or nullopt if there is no leader. etcd's clients
+  // and releases before 0.4.0 ignore the request, so add Future::WithTimeout. Needs permission to
+  // write under the name.
   Future<std::optional<Candidate>> StepDown() const;
+  // Works as StepDown without the grace period, so a leader that hangs is replaced within its TTL.
+  Future<std::optional<Candidate>> ForceStepDown() const;
   // Returns an observer of the leadership. It starts with its first Next or Each.
   Observer Observe() const;
 

@@ -69,8 +69,14 @@ class Hold {
   // Releases the previous hold, as the destructor does.
   Hold& operator=(Hold&& other) noexcept;
   // Releases the hold. Blocks until the store confirms that, for a second at most.
+  // An exception counts as a crash: the release then follows after FailoverOptions::delay.
   ~Hold();
 
+  // Returns true once the holder must finish its work and release the hold, and from then on.
+  // Reads a clock that counts pauses and suspensions, so call it before each round. Does no I/O.
+  bool ShouldStop() const;
+  // Sleeps until ShouldStop or the timeout, and returns ShouldStop.
+  bool Wait(std::chrono::milliseconds timeout = std::chrono::milliseconds::max()) const;
   // Returns false from the moment when the lease may have expired. Does no I/O.
   bool Holds() const;
   // Returns how long Holds stays true without another keepalive, or 0. Does no I/O.
@@ -80,12 +86,13 @@ class Hold {
   // Completes when the hold is released or certainly lost. Has no time limit. A client that is
   // cut off cannot be certain, so check Holds before you act.
   Future<void> Lost() const;
-  // Completes when the holder should stop its work and release the hold: after RequestStop, when
-  // only a third of the TTL is left, or when the hold is lost. Has no time limit.
+  // Completes when the holder should stop its work and release the hold: after RequestStop, a
+  // step-down or the shutdown of Election::Run, when only a third of the TTL is left, or when the
+  // hold is lost. Has no time limit.
   Future<void> StopRequested() const;
-  // Asks the holder to stop, as Election::StepDown and the watchdog do. The hold is not renewed any
-  // more, and is lost after TimeLeft unless it is released first. A HoldOptions::session stays
-  // alive. Does not block.
+  // Asks the holder to stop, as Election::ForceStepDown and the watchdog do. The hold is not
+  // renewed any more, and is lost after TimeLeft unless it is released first. A
+  // HoldOptions::session stays alive. Does not block.
   void RequestStop() const;
   // Calls RequestStop unless this function is called again within `timeout`. Call it whenever the
   // work makes progress. A timeout of 0 turns the watchdog off. Does no I/O.
@@ -98,7 +105,8 @@ class Hold {
 
   // These write like Client::Put, Delete and Commit, but only if the hold is still valid. The
   // store checks that in the same transaction. FailedPrecondition: the hold is lost, and nothing
-  // was written.
+  // was written. InvalidArgument: a put under "NAME/" has no lease, so it would block all later
+  // holders of the name for ever.
   Future<Written> Put(std::string_view key, std::string_view value, PutOptions options = {}) const;
   Future<Deleted> Delete(Keys keys) const;
   Future<TxnResult> Commit(Txn txn) const;

@@ -33,6 +33,7 @@ def lead(
     fast_failover: bool = False,
     failover_delay: float = 0,
     grace: float = 30,
+    watchdog: float = 0,
     endpoints: str | Sequence[str] | None = None,
     certs_dir: str | os.PathLike[str] | None = None,
     user: str | None = None,
@@ -46,9 +47,11 @@ def lead(
         ttl: The time until another candidate leads if this host is lost.
         value: The value that observers see. The default is the host name.
         timeout: The time limit of each campaign, including the time to connect.
-        fast_failover: Hands the leadership over as soon as this process dies. Leave it off if its work can outlive it.
-        failover_delay: The time between that death and the handover, at most half the TTL.
-        grace: The time for which the lease is still renewed after `cancel`.
+        fast_failover: Hands the leadership over as soon as this process, and those that it forked as the leader, are dead.
+            Leave it off if it starts other programs that do its work.
+        failover_delay: The time between that death, or an exception from the work, and the handover. At most half the TTL.
+        grace: The time for which the lease is still renewed after `cancel` or a step-down.
+        watchdog: Works as a call of `reset_watchdog` at the moment of each election. 0 means no watchdog.
         endpoints, certs_dir, user, password: Override conclavectl's variables and context. The password is on no command line.
         env: Further variables for conclavectl, such as ETCDCTL_COMMAND_TIMEOUT.
         program: The path of conclavectl. The default is the variable CONCLAVECTL, the copy in the platform wheel, or a search of PATH.
@@ -57,6 +60,7 @@ def lead(
         raise ValueError("timeout must be positive, because even an unopposed campaign takes time")
     connection_flags, environment = connection_settings(endpoints, certs_dir, user, password, env)
     environment["CONCLAVE_GRACE_MS"] = str(milliseconds(grace, "grace"))
+    milliseconds(watchdog, "watchdog")
     flags = {
         "--ttl": f"{milliseconds(ttl, 'ttl')}ms",
         "--value": value,
@@ -71,11 +75,17 @@ def lead(
 
     def spawn(waiters: Waiters) -> Term:
         failover = ["--fast-failover", f"--pid={os.getpid()}"] if fast_failover else []
-        return Term([*start, *failover, "--", name], environment, waiters, members)
+        return Term([*start, *failover, "--", name], environment, waiters, members, watchdog)
 
     connection = [start[0], *(flag for flag in start if flag.startswith(("--endpoints=", "--certs-dir=")))]
     return Candidate(
-        name, spawn, lambda: read_leader(connection, environment, name), campaign_timeout=timeout or math.inf, resign_timeout=max(1.0, ttl / 5), grace=grace
+        name,
+        spawn,
+        lambda: read_leader(connection, environment, name),
+        campaign_timeout=timeout or math.inf,
+        resign_timeout=max(1.0, ttl / 5),
+        grace=grace,
+        fast_failover=fast_failover,
     )
 
 
@@ -89,19 +99,26 @@ def _call_at_exit(function: Callable[[], None]) -> None:
     atexit.register(function)  # for servers that embed Python
 
 
+def _is_crash(error: object) -> bool:
+    """Returns true for every exception, except for an exit with status 0."""
+    return error is not None and not (isinstance(error, SystemExit) and not error.code)
+
+
 class Candidate:
     """The result of `lead`. Entering it blocks until this process leads, also through outages, or raises Timeout, Cancelled or Error.
 
     Leaving the block resigns, so all of the leader's work must have stopped by then. Enter it again for another term.
+    An exception counts as a crash, so with fast failover the next leader waits for the failover delay and for forked processes.
     """
 
     def __init__(
-        self, name: str, spawn: Callable[[Waiters], Term], look_up: Callable[[], Leader | None], campaign_timeout: float, resign_timeout: float, grace: float
+        self, name: str, spawn: Callable[[Waiters], Term], look_up: Callable[[], Leader | None], campaign_timeout: float, resign_timeout: float, grace: float, fast_failover: bool = False
     ) -> None:
         self._name = name
         self._spawn = spawn
         self._look_up = look_up
         self._grace = grace
+        self._fast_failover = fast_failover
         self._stop_by = math.inf
         self._campaign_timeout = campaign_timeout
         self._resign_timeout = resign_timeout
@@ -160,8 +177,9 @@ class Candidate:
         self._stop_by = min(self._stop_by, now() + self._grace)
         self._waiters.run(until(lambda: self._background_pid != os.getpid(), self._stop_by))
 
-    def _hold(self, _: Lead) -> None:
-        self._waiters.run(until(lambda: self._cancelled or not self._term or self._term.is_expiring(), math.inf))
+    def _hold(self, leadership: Lead) -> None:
+        leadership.reset_watchdog(0)  # there is no work that could make progress
+        self._waiters.run(until(lambda: self._cancelled or not self._term or self._term.must_give_way(), math.inf))
 
     def _run_in_background(self, work: Callable[[Lead], object]) -> None:
         try:
@@ -205,7 +223,8 @@ class Candidate:
         term, self._term = self._term, None
         self._entered.release()
         if term:
-            yield from term.resign(self._resign_timeout)
+            if not (self._fast_failover and _is_crash(error) and term.abandon()):
+                yield from term.resign(self._resign_timeout)
             term.log_end(self._name, error)
 
     def _pause(self, limit: float) -> Steps[bool]:
@@ -228,6 +247,7 @@ class Candidate:
             if term.version == b"1":
                 LOG.warning("conclavectl is older than 0.5.0, so %r has no grace period and no fast failover in containers", self._name)
             if term.token and not term.should_stop() and not self._cancelled:
+                term.take()
                 return term
             if term.error and not self._cancelled:
                 raise Error(f"cannot campaign for {self._name!r}: {term.error}")

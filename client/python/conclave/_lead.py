@@ -42,7 +42,7 @@ class _Leadership:
 
     @property
     def should_stop(self) -> bool:
-        """True once you must finish your work and leave the block. It stays true. Only a shutdown still extends the deadline."""
+        """True once you must finish your work and leave the block. It stays true. Only a shutdown or a step-down still extends the deadline."""
         return self._term.should_stop()
 
     @property

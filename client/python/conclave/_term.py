@@ -49,7 +49,7 @@ class MemberLine:
 class Term:
     """One campaign and its leadership. Two threads do all I/O, so a paused child blocks no caller and an interrupt tears no line."""
 
-    def __init__(self, command: Sequence[str], environment: Mapping[str, str], waiters: Waiters, members: MemberLine) -> None:
+    def __init__(self, command: Sequence[str], environment: Mapping[str, str], waiters: Waiters, members: MemberLine, watchdog: float) -> None:
         self.waiters = waiters
         self.token = 0
         self.fence = ""
@@ -59,20 +59,29 @@ class Term:
         self._stop_at = self._deadline = math.inf
         self.version = b""
         self._stop_cause = ""
+        self._taken = self._stepping_down = False
         self._finishing = self._resigned = self._warned_of_fork = self._ended = self._exited = False
         self._ids = itertools.count(1)
         self._answers: dict[bytes, list[bytes]] = {}
         self._watchdog: collections.deque[int] = collections.deque(maxlen=1)  # the latest timeout, until it is sent
+        if watchdog:
+            self._watchdog.append(milliseconds(watchdog, "watchdog"))  # the child arms it at the election
+        self._pings: collections.deque[None] = collections.deque(maxlen=1)  # a ping that waits for its answer
         self._outgoing: SimpleQueue[bytes] = SimpleQueue()
         self._writer_done: SimpleQueue[None] = SimpleQueue()
         self._record: mmap.mmap | None = None  # shows other processes that the work may still run
-        self.child_pid, self._socket = _native.spawn(command, {**environment, "CONCLAVE_ELECTION_PROTOCOL": "2"})
+        self.child_pid, self._socket = _native.spawn(command, {**environment, "CONCLAVE_ELECTION_PROTOCOL": "3"})
 
     def start(self) -> None:
         """Begins to answer the child."""
         self._outgoing.put(self._members.latest)
         _native.start_thread(self._write)
         _native.start_thread(self._read)
+
+    def take(self) -> None:
+        """Lets the lease be renewed, because the service has learned of its election. A hung service never calls this."""
+        self._taken = True
+        self._answer_ping()
 
     def deadline(self) -> float:
         """Returns the end of the leadership, or 0 if this process does not lead."""
@@ -100,6 +109,7 @@ class Term:
         if not self.token or os.getpid() != self._owner:
             return
         failure = self._stop_cause or (f"the work raised {error!r}" if isinstance(error, Exception) else "")
+        failure = failure or ("a step-down was requested" if self._stepping_down else "")
         cause = failure or ("the service is shutting down" if self._finishing else "the work has ended")
         LOG.log(logging.WARNING if failure else logging.INFO, "the term of %r with token %d ended: %s", name, self.token, cause)
 
@@ -108,6 +118,10 @@ class Term:
         if not self._stop_cause and not self._resigned and now() >= self._stop_at:
             self._stop_cause = "the lease was not renewed in time"
         return bool(self._stop_cause) or self._ended or os.getpid() != self._owner
+
+    def must_give_way(self) -> bool:
+        """Returns true once the term must end although the process continues."""
+        return self.is_expiring() or self._stepping_down
 
     def reset_watchdog(self, timeout: float) -> None:
         """Queues a watchdog line. The writer sends only the latest, so a tight loop cannot flood the child."""
@@ -146,6 +160,18 @@ class Term:
             raise {b"lost": Lost, b"rejected": Rejected}.get(answer[2], OutcomeUnknown)(f"{failure}: {_text(answer[3])}")
         revision = int(answer[2])
         return revision, unquote_to_bytes(answer[3]) if revision else None
+
+    def abandon(self) -> bool:
+        """Ends the term as a crash would: the child waits for forked processes and the failover delay. Returns false if it cannot."""
+        if os.getpid() != self._owner or not self.token or self.version != b"3":
+            return False
+        self.is_expiring()  # records a missed renewal
+        self._ended = self._resigned = True
+        if self._record:
+            self._record.close()
+        self._outgoing.put(b"unmapped\ncrashed\n")
+        self.waiters.notify()
+        return True
 
     def resign(self, timeout: float) -> Steps[None]:
         """Ends the term and waits for the child to exit. Kills it after the timeout, and the TTL then applies."""
@@ -194,6 +220,12 @@ class Term:
         self._ended = True
         self.request_stop(error)
 
+    def _answer_ping(self) -> None:
+        if (self._taken or not self.token) and not self.is_expiring():
+            with contextlib.suppress(IndexError):  # there is none, or another thread has answered it
+                self._pings.pop()
+                self._outgoing.put(b"finishing\n" if self._finishing and self.version != b"1" else b"pong\n")
+
     def _map_record(self, path: bytes) -> None:
         with contextlib.suppress(OSError, ValueError), open(path, "r+b") as record:
             self._record = mmap.mmap(record.fileno(), 1)
@@ -205,12 +237,13 @@ class Term:
             self._fail(_text(fields[1]) or "conclavectl failed")
         elif not self.version:
             self.version = fields[1]
-            if kind != b"ready" or self.version not in (b"1", b"2"):
-                self._fail("conclavectl does not speak protocol version 1 or 2")
+            if kind != b"ready" or self.version not in (b"1", b"2", b"3"):
+                self._fail("conclavectl does not speak protocol version 1, 2 or 3")
         elif kind == b"record":
             self._map_record(unquote_to_bytes(fields[1]))
-        elif kind == b"ping" and not self.is_expiring():
-            self._outgoing.put(b"finishing\n" if self._finishing and self.version == b"2" else b"pong\n")
+        elif kind == b"ping":
+            self._pings.append(None)
+            self._answer_ping()
         elif kind == b"leading" and not self.is_expiring() and all(map(bytes.isdigit, fields[1:4])):
             self._stop_at, self._deadline = int(fields[2]) / 1000, int(fields[3]) / 1000
             self.fence = _text(fields[4])
@@ -218,6 +251,7 @@ class Term:
         elif kind in (b"ok", b"failed"):
             self._answers.pop(fields[1], []).extend(fields)
         elif kind == b"finish":
+            self._stepping_down = self._stepping_down or fields[1] == b"step-down"
             self._finishing = True
         elif kind == b"stop":
             self.request_stop(_text(fields[1]) or "conclavectl requested a stop")

@@ -42,10 +42,22 @@ TEST_F(StepDownTest, NextCandidateLeadsOnceTheLeaderResigns) {
   EXPECT_EQ(Keys().size(), 1);
 }
 
-TEST_F(StepDownTest, LeaderThatDoesNotStopLosesAtItsDeadline) {
-  const Hold leader = Lead("a");
+TEST_F(StepDownTest, LeaderIsRenewedForItsGracePeriodAndNoLonger) {
+  const Hold leader = Await(Election("a").CampaignWith({.grace = 6 * kTtl})).value();
   const Waiting<Hold> next = Stand("b");
   const Waiting<std::optional<Candidate>> request(Election("admin").StepDown());
+  ASSERT_TRUE(Await(leader.StopRequested()).ok());
+  EXPECT_TRUE(leader.ShouldStop());
+  Run(6 * kTtl - Seconds(1));
+  EXPECT_GT(leader.TimeLeft(), Seconds(9));
+  Run(Seconds(2));
+  ExpectTakeoverAtDeadline(leader, next);
+}
+
+TEST_F(StepDownTest, LeaderThatIsForcedOutLosesAtItsDeadline) {
+  const Hold leader = Lead("a");
+  const Waiting<Hold> next = Stand("b");
+  const Waiting<std::optional<Candidate>> request(Election("admin").ForceStepDown());
   ASSERT_TRUE(Await(leader.StopRequested()).ok());
   ExpectTakeoverAtDeadline(leader, next);
 }
@@ -113,6 +125,18 @@ TEST_F(StepDownTest, WatchdogFiresOnlyWithoutProgress) {
   ASSERT_TRUE(RunUntil([&] { return stops.done(); }, Milliseconds(1100)));
   leader.ResetWatchdog(std::chrono::hours(1));  // too late
   ExpectTakeoverAtDeadline(leader, next);
+}
+
+TEST_F(StepDownTest, WatchdogOptionCountsFromTheElection) {
+  const Hold first = Lead("a");
+  Waiting<Hold> second(Election("b").CampaignWith({.watchdog = std::chrono::seconds(2)}));
+  Run(3 * kTtl);
+  ASSERT_TRUE(Await(first.Release()).ok());
+  ASSERT_TRUE(RunUntil([&] { return second.done(); }));
+  Run(Milliseconds(1900));
+  EXPECT_FALSE(second.result()->ShouldStop());
+  Run(Milliseconds(200));
+  EXPECT_TRUE(second.result()->ShouldStop());
 }
 
 TEST_F(StepDownTest, LeaseIsRenewedOnlyWithinTheWindow) {

@@ -80,7 +80,7 @@ class ScriptedCases(Cases):
 
     def test_reports_permanent_errors(self):
         service = self.service()
-        for lines, text in (((), "failed to start"), (("ready 3",), "version 1"), (("ready 1", "error bad%20password"), "bad password")):
+        for lines, text in (((), "failed to start"), (("ready 4",), "version 1"), (("ready 1", "error bad%20password"), "bad password")):
             child = self.next_child()
             child.send(*lines)
             child.close()

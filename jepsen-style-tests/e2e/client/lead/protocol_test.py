@@ -218,9 +218,28 @@ class QuickVersion2(ProtocolTest):
         child.send("resign")
         child.expect_end()
 
-    def test_a_later_service_gets_version_2(self):
-        self.environment["CONCLAVE_ELECTION_PROTOCOL"] = "3"
+    def test_a_later_service_gets_version_3(self):
+        self.environment["CONCLAVE_ELECTION_PROTOCOL"], self.version = "4", 3
         self.child()
+
+    def test_a_step_down_lets_only_a_service_of_version_3_finish(self):
+        step_down = [CTL, "elect", "--step-down", self.name]
+        child = self.leader()
+        request = self.closing(Program(step_down, self.environment, stderr=subprocess.DEVNULL))
+        self.expect_stop(child, b"a step-down was requested")
+        request.process.wait(HANG_LIMIT_S)
+        self.environment["CONCLAVE_ELECTION_PROTOCOL"], self.version = "3", 3
+        child = self.leader()
+        self.closing(Program(step_down, self.environment, stderr=subprocess.DEVNULL))
+        self.assertEqual(child.expect("finish"), ["step-down"])
+        child.send("watchdog 1")
+        self.expect_stop(child, b"the watchdog expired")
+
+    def test_sigterm_ends_the_child_of_a_dead_service_and_leaves_the_lease(self):
+        child = self.leader()
+        child.socket.shutdown(socket.SHUT_RDWR)
+        child.process.terminate()
+        self.assertEqual((child.process.wait(HANG_LIMIT_S), len(self.queue())), (0, 1))
 
     def test_sigterm_ends_a_campaign_and_lets_a_leader_finish(self):
         leader, standby = self.leader(), self.child()
@@ -251,7 +270,7 @@ class QuickVersion2(ProtocolTest):
             self.environment["CONCLAVE_GRACE_MS"] = text
             self.assertIn("CONCLAVE_GRACE_MS", *self.child().expect("error"))
 
-    def test_the_record_has_the_lease_only_between_mapped_and_resign(self):
+    def test_the_record_has_a_leaders_lease_only_between_mapped_and_resign(self):
         child = self.child("--fast-failover", f"--pid={os.getpid()}")
         record = pathlib.Path(unquote_to_bytes(*child.expect("record")).decode())
         child.expect("leading")

@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 import errno
 import os
+import select
 import signal
 import socket
 import subprocess
@@ -104,6 +105,41 @@ class PythonTest(ElectionTest):
                 self.await_queue(left)
 
         asyncio.run(asyncio.wait_for(main(), HANG_LIMIT_S))
+
+    def test_a_standby_is_renewed_only_once_its_event_loop_has_taken_the_leadership(self):
+        self.script_children()
+
+        async def serve():
+            async with self.candidate(endpoints="scripted") as lead:
+                await lead.wait()
+
+        async def main():
+            standby = asyncio.create_task(serve())
+            await asyncio.sleep(0)
+            child = self.next_child()  # the event loop is blocked from here on
+            child.send("ready 3")
+            self.assertEqual(child.ask("ping"), "pong")
+            child.grant()
+            child.send("ping")
+            self.assertEqual(select.select([child.socket], [], [], 0.3)[0], [])
+            self.assertEqual(await asyncio.to_thread(child.read), "pong")
+            child.close()
+            await standby
+
+        asyncio.run(main())
+
+    def test_an_exit_with_status_0_is_no_crash(self):
+        with self.assertRaises(SystemExit), self.candidate(fast_failover=True, failover_delay=LONG_TTL_S / 2):
+            sys.exit()
+        self.assertEqual(self.queue(), [])
+
+    def test_start_without_work_needs_no_watchdog_and_obeys_a_step_down(self):
+        candidate = self.candidate(watchdog=LONG_TTL_S, grace=LONG_TTL_S).start()
+        self.addCleanup(candidate.stop)
+        eventually(lambda: candidate.is_leader)
+        with self.assertLogs("conclave") as logs:
+            self.assertIn("has stepped down", self.ctl("elect", "--step-down", self.name))
+            eventually(lambda: logs.output)
 
     def test_logs_why_each_term_ended(self):
         step_down = [CTL, "elect", "--step-down", self.name]

@@ -1,10 +1,13 @@
 """Runs the table "How long a leader leads" of docs/reference/elections.md against every binding. Tier 2 runs the class Quick."""
 
+import contextlib
+import os
 import select
 import signal
 import time
 
 from e2e.client.lead.scripted import BINDINGS, HEALTH_CHECK, LIBRARIES, RUN, SHORT_TTL_S, ServiceTest, for_each
+from e2e.support.ctl import LONG_TTL_S
 from e2e.support.process_tree import CONTAINER, freeze, signal_all
 
 
@@ -49,13 +52,104 @@ class LongLease:
         with self.released_after(leader, 1):
             signal_all([victim], signal.SIGKILL)
 
+    @for_each()
+    def test_an_exception_with_fast_failover_hands_over_after_the_delay(self):
+        leader = self.leader(fast=True, delay=1)
+        with self.released_after(leader, 1):
+            leader.send("raise")
+
+    @for_each()
+    def test_an_exception_without_fast_failover_releases_the_lease(self):
+        leader = self.leader()
+        leader.send("raise")
+        self.await_release(leader)
+
+    @for_each()
+    def test_the_end_of_the_work_does_not_wait_for_the_failover_delay(self):
+        leader = self.leader(fast=True, delay=LONG_TTL_S // 2)
+        leader.send("return")
+        self.await_release(leader)
+
+    @for_each()
+    def test_a_candidate_names_the_key_that_blocks_it(self):
+        self.call("kv/put", key=f"{self.name}/last-run")
+        standby = self.service()
+        self.await_log(f'waiting for "{self.name}": the key "{self.name}/last-run" has no lease')
+        self.call("kv/deleterange", key=f"{self.name}/last-run")
+        self.assertEqual(standby.read(), "leads")
+
+    def check_write_under_the_name_is_rejected(self):
+        leader = self.leader()
+        self.assertEqual((leader.ask("own"), len(self.queue())), ("failed", 1))
+        self.tell(leader, "put")
+
+    def check_watchdog_counts_from_the_election(self):
+        first, standby = self.leader(), self.service(WATCHDOG_MS="300")
+        self.await_queue(2)
+        time.sleep(0.5)
+        first.send("return")
+        began = time.monotonic()
+        self.assertEqual(standby.read(), "leads")
+        self.tell(standby, "wait")
+        self.assertGreaterEqual(time.monotonic() - began, 0.3)
+
 
 class Quick(LongLease, RuleTest):
     variants = ("C++", "Python", "C", RUN)
 
+    def fork_worker(self, service):
+        service.process.send_signal(signal.SIGUSR1)
+        worker = os.pidfd_open(int(service.read()))
+        self.addCleanup(os.close, worker)
+
+        def kill():
+            with contextlib.suppress(ProcessLookupError):
+                signal.pidfd_send_signal(worker, signal.SIGKILL)
+
+        self.addCleanup(kill)
+        return kill
+
+    @for_each("C++", "Python", "C")
+    def test_a_write_under_the_name_is_rejected(self):
+        self.check_write_under_the_name_is_rejected()
+
+    @for_each("C++", "Python", "C")
+    def test_the_watchdog_option_counts_from_the_election(self):
+        self.check_watchdog_counts_from_the_election()
+
+    @for_each("Python", "C")
+    def test_fast_failover_waits_for_a_worker_that_the_leader_forked(self):
+        for crash in (lambda leader: leader.send("raise"), lambda leader: leader.process.kill()):
+            self.name += "x"
+            leader = self.recorded_leader()
+            kill_worker = self.fork_worker(leader)
+            crash(leader)
+            time.sleep(0.5)
+            self.assert_leads(leader)
+            kill_worker()
+            self.await_release(leader)
+
+    @for_each("Python", "C")
+    def test_fast_failover_ignores_a_worker_that_the_standby_forked(self):
+        first, standby = self.leader(), self.service(fast=True)
+        self.await_queue(2)
+        self.fork_worker(standby)
+        first.send("return")
+        self.assertEqual(standby.read(), "leads")
+        standby.process.kill()
+        self.assertEqual(first.read(), "leads")
+
 
 class GoAndJava(LongLease, RuleTest):
     variants = ("Go", "Java")
+
+    @for_each()
+    def test_a_write_under_the_name_is_rejected(self):
+        self.check_write_under_the_name_is_rejected()
+
+    @for_each()
+    def test_the_watchdog_option_counts_from_the_election(self):
+        self.check_watchdog_counts_from_the_election()
 
 
 class Slow(RuleTest):
@@ -104,8 +198,25 @@ class Slow(RuleTest):
         self.check_expiry(lambda leader: (leader.process.terminate(), self.tell(leader, "wait", "hang")))
 
     @for_each()
-    def test_a_step_down_ends_the_renewals(self):
-        self.check_expiry(lambda _: self.step_down())
+    def test_a_step_down_keeps_renewing(self):
+        leader = self.leader(ttl=SHORT_TTL_S)
+        self.step_down()
+        self.tell(leader, "wait")
+        time.sleep(2 * SHORT_TTL_S)
+        self.assert_leads(leader)
+        self.tell(leader, "put")
+
+    @for_each()
+    def test_the_end_of_the_grace_period_ends_the_renewals_after_a_step_down(self):
+        self.check_expiry(lambda _: self.step_down(), renewed_for=SHORT_TTL_S, grace=SHORT_TTL_S)
+
+    @for_each()
+    def test_a_forced_step_down_ends_the_renewals(self):
+        self.check_expiry(lambda _: self.step_down("--force"))
+
+    @for_each()
+    def test_a_forced_step_down_cuts_the_grace_period_short(self):
+        self.check_expiry(lambda leader: (self.step_down(), self.tell(leader, "wait"), self.step_down("--force")))
 
     @for_each()
     def test_a_crash_without_fast_failover_waits_for_the_ttl(self):

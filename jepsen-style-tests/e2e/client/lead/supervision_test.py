@@ -2,6 +2,7 @@
 
 import fcntl
 import os
+import pathlib
 import signal
 import sys
 import time
@@ -75,6 +76,12 @@ class Quick(SupervisionTest):
         signal_all([service.guarded()[0]], signal.SIGHUP)
         self.check_signal(service, signal.SIGHUP, "SIGHUP")
 
+    def test_a_forgotten_separator_gets_a_hint(self):
+        tool = self.spawn(CTL, "elect", "run", self.name)
+        self.await_log("conclavectl elect run NAME -- COMMAND")
+        tool.process.terminate()
+        tool.status()
+
     def test_a_stopped_guardian_does_not_keep_the_lease(self):
         leader = self.leader(RUN)
         signal_all([leader.guarded()[0]], signal.SIGSTOP)
@@ -105,6 +112,16 @@ class Slow(SupervisionTest):
             self.assertEqual(service.read(), number.name)
             time.sleep(1)
         self.check_signal(service, signal.SIGUSR1, f"worker {-signal.SIGHUP}")
+
+    def test_a_signal_for_a_matching_command_line_is_delivered_once(self):
+        for pattern in (b"sigwait", b"elect\0run"):  # with and without the command itself
+            service = self.elect_run(WITH_WORKER, MAIN_ONLY)
+            time.sleep(0.5)
+            signal_all([pid for pid in service.tree() if pattern in pathlib.Path(f"/proc/{pid}/cmdline").read_bytes()], signal.SIGHUP)
+            self.assertEqual(service.read(), "SIGHUP")
+            time.sleep(1)
+            self.check_signal(service, signal.SIGUSR1, "worker 0")
+            self.assertEqual(service.status(), 0)
 
     def test_health_checks_pause_for_the_grace_period_after_sigquit(self):
         leader = self.leader(RUN, grace=5, flags=HEALTH_CHECK)

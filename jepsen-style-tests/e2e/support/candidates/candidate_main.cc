@@ -1,10 +1,10 @@
 // The C++ candidate. __init__.py describes its arguments and output.
 #include <chrono>
-#include <csignal>
 #include <cstdint>
 #include <cstdlib>
 #include <ctime>
 #include <iostream>
+#include <stdexcept>
 #include <stop_token>
 #include <string>
 #include <string_view>
@@ -12,6 +12,7 @@
 
 #include "conclave/election.h"
 #include "conclave/options.h"
+#include "conclave/signals.h"
 
 namespace {
 
@@ -54,12 +55,15 @@ absl::Status Run(const std::string& name, std::chrono::milliseconds ttl, bool fa
   });
 }
 
-void ObeyCommands(conclave::Hold& lead, const std::stop_token& stop) {
+void ObeyCommands(conclave::Hold& lead, const std::string& name) {
   Report("leads");
   for (std::string line; std::getline(std::cin, line) && line != "return";) {
-    while (line == "wait" && !stop.stop_requested()) std::this_thread::sleep_for(kWorkEvery);
+    if (line == "raise") throw std::runtime_error("a request is still on its way");
+    if (line == "wait") lead.Wait();
     if (line == "hang") lead.ResetWatchdog(std::chrono::milliseconds(1));
-    Report(line != "put" || lead.Put("owner", "C++").Wait().ok() ? "ok" : "failed");
+    const bool writes = line == "put" || line == "own";
+    const std::string key = line == "own" ? name + "/last-run" : "owner";
+    Report(!writes || lead.Put(key, "C++").Wait().ok() ? "ok" : "failed");
   }
 }
 
@@ -70,25 +74,28 @@ std::chrono::milliseconds DurationIn(const char* variable) {
 
 // Runs the service that e2e/client/lead/scripted/__init__.py describes.
 absl::Status RunScripted(const std::string& name) {
-  sigset_t signals;
-  sigemptyset(&signals);
-  sigaddset(&signals, SIGTERM);
-  pthread_sigmask(SIG_BLOCK, &signals, nullptr);
-  std::stop_source shutdown;
-  std::thread([signals, shutdown]() mutable {
-    int number = 0;
-    sigwait(&signals, &number);
-    shutdown.request_stop();
-  }).detach();
+  const std::stop_token shutdown = conclave::StopOnSignals();
   const absl::StatusOr<conclave::ClientOptions> options = conclave::OptionsFromEnvironment();
   if (!options.ok()) return options.status();
   const conclave::Client client(*options);
+  client.SetLogger([](const conclave::LogMessage& message) { std::cerr << message.text + "\n"; });
   if (std::getenv("FAST") != nullptr) {
     const absl::Status fast = client.EnableFastFailover({.delay = DurationIn("DELAY_MS")});
     if (!fast.ok()) std::cerr << fast << "\n";
   }
   const conclave::Election election(client, name, {.value = "C++", .ttl = DurationIn("TTL_MS")});
-  return election.RunWithGrace(ObeyCommands, shutdown.get_token(), DurationIn("CONCLAVE_GRACE_MS"));
+  const auto obey = [&name](conclave::Hold& lead, const std::stop_token&) {
+    ObeyCommands(lead, name);
+  };
+  const conclave::TermOptions term{.grace = DurationIn("CONCLAVE_GRACE_MS"),
+                                   .watchdog = DurationIn("WATCHDOG_MS")};
+  while (true) {
+    try {
+      return election.RunWith(obey, shutdown, term);
+    } catch (const std::runtime_error& raised) {
+      std::cerr << raised.what() << "\n";
+    }
+  }
 }
 
 }  // namespace

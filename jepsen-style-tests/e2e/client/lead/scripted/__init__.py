@@ -1,12 +1,16 @@
 """The same service on every binding, and a test class that runs it. The C++ service is `conclave-candidate --scripted`.
 
-Its argument is the election's name, and it reads the variables TTL_MS, FAST, DELAY_MS and CONCLAVE_GRACE_MS. SIGTERM begins its shutdown.
+Its argument is the election's name, and it reads the variables TTL_MS, FAST, DELAY_MS, WATCHDOG_MS and CONCLAVE_GRACE_MS. SIGTERM begins its shutdown.
 It prints `leads` in each term, and its work then obeys these lines, whether or not it should stop:
 
     wait      answers `ok` once the work should stop
     put       makes a fenced write, if the binding has any, and answers `ok` only if it succeeds
+    own       makes a fenced write under the election's name, and answers as `put` does
     hang      lets the watchdog expire or the health check fail, and answers `ok`
     return    ends the work
+    raise     ends the work with an exception, which the service catches
+
+In Python and C, SIGUSR1 forks a worker that only sleeps, and prints its process ID.
 """
 
 import concurrent.futures
@@ -198,9 +202,9 @@ class ServiceTest(ElectionTest):
         sidecar.expect("watching the lease records")
         return sidecar
 
-    def step_down(self):
+    def step_down(self, *flags):
         """Requests a step-down without waiting for it."""
-        self.spawn(CTL, "elect", "--step-down", self.name)
+        self.spawn(CTL, "elect", "--step-down", *flags, self.name)
 
     def tell(self, service, *commands):
         for command in commands:
