@@ -135,6 +135,7 @@ add("ctl_namespace", "e2e", "e2e.client.ctl.namespace_test", f"{CTL} conclave-ba
 add("ctl_reconnect", "e2e", "e2e.client.ctl.reconnect_test", f"{CTL} conclave-backup conclave-bench")
 add("ctl_undelete", "e2e", "e2e.client.ctl.undelete_test", CTL, "protoc")
 add("ctl_usage", "e2e", "e2e.client.ctl.usage_test", CTL)
+add("ctl_doctor_elections", "e2e", "e2e.client.ctl.doctor_elections_test", CTL, "etcdctl")
 add("ctl_doctor_backup", "e2e", "e2e.client.ctl.doctor_backup_test", f"{CTL} conclave-backup libconclave_faults.so")
 add("flags_production", "e2e", "e2e.client.config.flags_production_test", CTL, "curl")
 add("certs_dir", "e2e", "e2e.api.tls.certs_dir_test", f"{CTL} libconclave_faults.so", "openssl")
@@ -365,7 +366,7 @@ add("schema_corpus", "", "e2e.client.schema.corpus", "conclave-schema-judge")
 WITH_IO_THREADS = """
     services services_following config_formats config_layers dynamic_config config_rollouts config_render console_server config_http crash
 
-    ctl_run ctl_wait ctl_token ctl_mirror ctl_usability ctl_usage ctl_doctor ctl_doctor_backup certs_dir reset_root tls tls_ports restore
+    ctl_run ctl_wait ctl_token ctl_mirror ctl_usability ctl_usage ctl_doctor ctl_doctor_backup ctl_doctor_elections certs_dir reset_root tls tls_ports restore
     forming_load forming_first_start forming_resize config_guides election_guide backup_files backup_continuous backup_save auth metrics
     gateway serving ranges differential_random_users zookeeper_copies zookeeper_access zookeeper_store zookeeper_tools cluster_faults replicas
     chaos chaos_service chaos_machine chaos_saved_run crash_read_back released_managed backup_revisions zookeeper_leader_kills zookeeper_listener

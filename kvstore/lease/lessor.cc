@@ -10,6 +10,7 @@
 #include "kvstore/engine/corrupt_entry.h"
 #include "kvstore/engine/corruption_guard.h"
 #include "kvstore/errors.h"
+#include "kvstore/lease/attachment.h"
 #include "kvstore/proto/timer_lease.h"
 
 namespace conclave::kv {
@@ -91,6 +92,19 @@ StoredLease ReadLease(std::string_view key, std::string_view value) {
           .ttl_seconds = static_cast<int64_t>(ReadNumber(value)),
           .granted_at = ReadNumber(value.substr(kNumberBytes)),
           .checkpoint_seconds = static_cast<int64_t>(ReadNumber(value.substr(2 * kNumberBytes)))};
+}
+
+Attachment ReadAttachment(std::string_view row_key) {
+  if (row_key.size() < 1 + kNumberBytes) {
+    EndForCorruptEntry("lease attachment", row_key, "a lease ID and a key");
+  }
+  return {.lease = static_cast<int64_t>(ReadNumber(row_key.substr(1)) ^ kSignBit),
+          .key = row_key.substr(1 + kNumberBytes)};
+}
+
+std::string AttachmentsEnd(int64_t lease) {
+  return lease == INT64_MAX ? std::string(1, kAttachmentPrefix + 1)
+                            : IdKey(kAttachmentPrefix, lease + 1);
 }
 
 int64_t MinLeaseTtlSeconds(Duration election_timeout, Duration heartbeat_interval) {
@@ -321,8 +335,7 @@ bool Lessor::EachKeyOf(const EngineReader& engine, int64_t id, std::string_view 
                        absl::FunctionRef<bool(std::string_view key)> each) {
   const std::string prefix = IdKey(kAttachmentPrefix, id);
   const std::unique_ptr<Iterator> it = engine.NewIterator();
-  it->SetBounds(prefix, id == INT64_MAX ? std::string(1, kAttachmentPrefix + 1)
-                                        : IdKey(kAttachmentPrefix, id + 1));
+  it->SetBounds(prefix, AttachmentsEnd(id));
   for (it->Seek(AttachmentKey(id, from)); it->Valid() && it->key().starts_with(prefix);
        it->Next()) {
     if (!each(it->key().substr(prefix.size()))) return false;

@@ -17,7 +17,7 @@ conclave_library(conclave_api
     maintenance/backup_service.cc
   APART
     locks/place_in_queue.cc maintenance/snapshot_service.cc maintenance/cluster_service.cc maintenance/maintenance_service.cc
-    locks/observation.cc kv/usage_service.cc configuration/configuration_masking.cc kv/znode_service.cc
+    locks/observation.cc kv/usage_service.cc configuration/configuration_masking.cc kv/znode_service.cc locks/blocking_keys.cc
   APART  # these use the client's Txn, which other sources have as a function
     configuration/configuration_service.cc configuration/rollout_backend.cc configuration/rollout_handover.cc configuration/rollout_run.cc
     configuration/rollout_supervisor.cc configuration/rollout_watch.cc configuration/staged_rollouts.cc
@@ -41,6 +41,7 @@ conclave_test(conclave_api_test
   APART common/range_reply_test.cc
   APART common/request_identity_test.cc configuration/rollout_service_test.cc
   DEPS conclave_api_testing ONE_THREAD)
+conclave_test(blocking_keys_test SOURCES locks/blocking_keys_test.cc DEPS conclave_api_testing ONE_THREAD)
 conclave_test(client_redirect_test SOURCES common/client_redirect_test.cc DEPS conclave_api_testing ONE_THREAD)
 conclave_test(reply_admission_test SOURCES common/reply_admission_test.cc DEPS conclave_api_testing ONE_THREAD)
 # The same code with the bugs that can be switched on.

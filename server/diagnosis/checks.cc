@@ -6,6 +6,7 @@
 #include "client/health/rules.h"
 #include "client/health/staleness.h"
 #include "server/diagnosis/corruption_check.h"
+#include "server/diagnosis/election_check.h"
 
 namespace conclave::server::diagnosis {
 namespace {
@@ -164,7 +165,7 @@ conclavepb::DiagnosisResponse Diagnose(const ClusterFacts& facts) {
   health::WriteChecks(ResourceChecks(facts), response);
   health::WriteChecks(ContainmentChecks(facts, response.roster()), response);
   health::WriteChecks(SecurityChecks(facts), response);
-  health::WriteChecks({ZooKeeperCheck(facts), RolloutCheck(facts)}, response);
+  health::WriteChecks({ZooKeeperCheck(facts), RolloutCheck(facts), ElectionCheck(facts)}, response);
   // Only the client can read the archive, and it then replaces this check.
   health::WriteChecks(
       {Skipped("backup", "Run `conclavectl doctor --backup URL` to check the age of the backup.")},

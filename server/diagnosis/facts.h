@@ -71,6 +71,25 @@ struct Rollouts {
   bool is_complete = true;                     // all stages and reports were read
 };
 
+// An election or lock whose prefix has a key that is not one of its candidates.
+struct BlockedQueue {
+  std::string name = {};
+  std::string key = {};
+  int64_t lease = 0;             // of that key
+  std::string nested_name = {};  // of the queue to which the key belongs, or empty
+  bool blocks_now = false;       // otherwise it blocks only the candidates that came after it
+  int64_t other_keys = 0;        // that block too
+  bool is_readable = true;       // the caller may read the prefix
+};
+
+struct Elections {
+  enum class Coverage : uint8_t { kComplete, kPartial, kFailed };
+
+  int64_t count = 0;  // of the elections and locks that have a candidate
+  std::vector<BlockedQueue> blocked = {};
+  Coverage coverage = Coverage::kComplete;
+};
+
 struct ClusterFacts {
   std::string own_name = {};  // of the diagnosing member
   uint64_t own_id = 0;
@@ -88,6 +107,7 @@ struct ClusterFacts {
   bool is_auth_enabled = false;
   std::optional<TreeFacts> tree = {};  // empty unless the ZooKeeper tree is enabled
   Rollouts rollouts = {};
+  Elections elections = {};
 };
 
 }  // namespace conclave::server::diagnosis

@@ -44,6 +44,7 @@ class DoctorCommand : public Command {
     Members members(tool, tool.client().timeout());
     const doctor::Observations seen = doctor::Observe(tool, members);
     doctor::Report report = doctor::MakeReport(seen, doctor::BestDiagnosis(seen));
+    doctor::NoteMissingElectionCheck(report);
     if (!tool.options().cert_file.empty()) {
       doctor::CheckClientCertificate(tool.options().cert_file, report);
     }

@@ -199,4 +199,13 @@ Report MakeReport(const Observations& observations, const wire::DiagnosisRespons
   return report;
 }
 
+void NoteMissingElectionCheck(Report& report) {
+  if (report.member.empty() || std::ranges::count(report.checks, "elections", &Check::name) != 0) {
+    return;
+  }
+  report.At("elections")
+      .set_summary(
+          fmt::format("{} runs an earlier release, which lacks this check.", report.member));
+}
+
 }  // namespace conclave::ctl::doctor

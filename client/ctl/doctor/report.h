@@ -51,6 +51,9 @@ const wire::DiagnosisResponse* BestDiagnosis(const Observations& seen);
 // Returns the check "endpoints", followed by the checks of `diagnosis`, which may be null.
 Report MakeReport(const Observations& observations, const wire::DiagnosisResponse* diagnosis);
 
+// Adds the check "elections" as skipped if the diagnosis comes from a release that lacks it.
+void NoteMissingElectionCheck(Report& report);
+
 // Returns the report as lines of text, with colours if the standard output has them.
 std::string ReportText(const Report& report);
 // Returns the report as one line of JSON.

@@ -33,6 +33,20 @@ TEST(SummaryTest, HealthyClusterHasNoProblems) {
   ExpectVerdict(HealthyFacts(), ClusterHealth::kHealthy, "");
 }
 
+TEST(DoctorReportTest, SaysThatAnEarlierReleaseDoesNotCheckElections) {
+  doctor::Report report;
+  doctor::NoteMissingElectionCheck(report);
+  EXPECT_TRUE(report.checks.empty());
+  report.member = "m1";
+  doctor::NoteMissingElectionCheck(report);
+  EXPECT_EQ(report.At("elections").summary(),
+            "m1 runs an earlier release, which lacks this check.");
+  EXPECT_EQ(report.Verdict(), doctor::Check::OK);
+  report.At("elections").clear_summary();
+  doctor::NoteMissingElectionCheck(report);
+  EXPECT_EQ(report.At("elections").summary(), "");
+}
+
 TEST(SummaryTest, LagAndANearlyFullQuotaDegrade) {
   doctor::Observations facts = HealthyFacts();
   facts.members[2].status->set_dbsizeinuse(850);

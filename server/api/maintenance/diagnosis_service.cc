@@ -14,6 +14,7 @@
 #include "server/api/common/service.h"
 #include "server/api/configuration/staged_rollouts.h"
 #include "server/api/leases/lease_limit.h"
+#include "server/api/locks/blocking_keys.h"
 #include "server/api/maintenance/member_statuses.h"
 #include "server/diagnosis/checks.h"
 #include "server/membership/leader/autopilot.h"
@@ -190,7 +191,8 @@ DiagnosisService::DiagnosisService(Node* node, PeerCalls* peers, ProcessVitals p
       peers_(peers),
       process_vitals_(std::move(process_vitals)),
       spares_(spares),
-      started_ms_(node->clock().WallMilliseconds()) {
+      started_ms_(node->clock().WallMilliseconds()),
+      blocking_keys_(std::make_shared<BlockingKeyFinder>()) {
   peers_->SetHandler(PeerMethod::kVitals, [this](std::string_view, PeerCalls::Answer answer) {
     answer(OwnVitals().SerializeAsString());
   });
@@ -260,7 +262,11 @@ void DiagnosisService::Diagnose(const ApiContext& context, const CallRef& call) 
   examination->asked_ms = node_->clock().WallMilliseconds();
   examination->facts = LocalFacts(context);
   const size_t members = examination->facts.members.size();
-  examination->pending = members + 2;
+  examination->pending = members + 3;
+  blocking_keys_->Find(context, call, kVitalsTimeout, [examination](diagnosis::Elections found) {
+    examination->facts.elections = std::move(found);
+    examination->FinishOne();
+  });
   ReadStagedRollouts(context, call, kVitalsTimeout, [examination](diagnosis::Rollouts rollouts) {
     examination->facts.rollouts = std::move(rollouts);
     examination->FinishOne();

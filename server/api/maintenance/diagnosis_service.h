@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <memory>
 
 #include "raft/transport/peer_calls.h"
 #include "server/rpc/dispatch.h"
@@ -17,6 +18,7 @@ namespace conclave::server {
 
 struct ApiContext;
 class Autopilot;
+class BlockingKeyFinder;
 class JoinTransport;
 namespace zookeeper {
 class Service;
@@ -47,6 +49,7 @@ class DiagnosisService {
   const ProcessVitals process_vitals_;
   JoinTransport* const spares_;
   const int64_t started_ms_;
+  const std::shared_ptr<BlockingKeyFinder> blocking_keys_;
   // Both are set by AddTo.
   const Autopilot* autopilot_ = nullptr;
   const zookeeper::Service* zookeeper_ = nullptr;
