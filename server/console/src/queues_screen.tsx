@@ -3,6 +3,7 @@ import type { JSX } from "preact";
 import { useCallback, useRef, useState } from "preact/hooks";
 import type { Bytes } from "./bytes";
 import { showKey, toText } from "./bytes";
+import { cluster } from "./cluster";
 import { prefixRange } from "./key_ranges";
 import type { Lease } from "./leases";
 import { leaseToHex, readLease } from "./leases";
@@ -13,8 +14,8 @@ import { linkTo } from "./route";
 import { messageOf, pauseAfter, useScan } from "./scan";
 import { ScanStatus, usePages } from "./scan_view";
 import { hasTree } from "./settings";
-import { usePolling } from "./store";
-import { Failure, Notice, TextField } from "./ui";
+import { usePolling, useStore } from "./store";
+import { Failure, Notice, TextField, WithCommands } from "./ui";
 import { plural, showCount, showSize, showSpan } from "./words";
 
 const READ_EVERY_MS = 2_000;
@@ -85,6 +86,7 @@ export function QueuesScreen(): JSX.Element {
       </div>
       <Failure text={error || scan.error} />
       <ScanStatus scan={scan} />
+      <BlockingKeys />
       {hasTree.value && (
         <p class="quiet">
           The locks and elections of ZooKeeper clients are ephemeral nodes of their <a href={linkTo("zookeeper", { view: "sessions" })}>sessions</a>.
@@ -101,6 +103,22 @@ export function QueuesScreen(): JSX.Element {
       {pager}
       {queues?.map((queue) => (
         <QueueCard key={queue.name} queue={queue} sightings={sightings} />
+      ))}
+    </>
+  );
+}
+
+/** Shows the findings of the member's check "elections", which also covers the queues on other pages. */
+function BlockingKeys(): JSX.Element {
+  const findings = useStore(cluster)?.diagnosis.checks.find((check) => check.name === "elections")?.findings ?? [];
+  return (
+    <>
+      {findings.map((finding) => (
+        <Notice key={finding.text} mood="warn" title={finding.text}>
+          <p>
+            <WithCommands text={finding.remedy} />
+          </p>
+        </Notice>
       ))}
     </>
   );

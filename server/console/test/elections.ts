@@ -78,6 +78,36 @@ export async function tellsQueuesApart(browser: Browser): Promise<void> {
   assert.equal(await page.getByRole("region").count(), 10);
 }
 
+export async function namesKeysThatBlockElections(browser: Browser): Promise<void> {
+  await join("healthy", "host-a");
+  await put("healthy.state/last-run", "17");
+  await put("scheduler/last-run", "17");
+  await join("scheduler", "host-b");
+  await join("mailer", "host-c");
+  await put("mailer/<b>`x`", "");
+  const page = await openPage(browser, 0, "#/queues", { height: 1100 });
+  const findings = page.getByRole("status").filter({ hasText: "the election or lock" });
+  const commands = [
+    "conclavectl del --namespace= -- 'scheduler/last-run'",
+    String.raw`printf '\n%s\n\n\n' 'del -- "mailer/<b>\x60x\x60"' | conclavectl txn --namespace=`,
+  ];
+  await see(findings, 'The key "scheduler/last-run" blocks the election or lock "scheduler".');
+  await see(findings, String.raw`The key "mailer/<b>\x60x\x60" will block later candidates of the election or lock "mailer".`);
+  assert.deepEqual(await findings.locator("code").allTextContents(), commands);
+  await card(page, "healthy").waitFor();
+  await screenshot(page, "test-blocking-keys");
+
+  const doctor = await openPage(browser, 1, "#/doctor", { width: 400, height: 900, dark: true });
+  const check = doctor.getByRole("row", { name: /^elections Warning/i });
+  await see(check, "will block later candidates");
+  assert.deepEqual(await check.locator("code").allTextContents(), commands);
+  await screenshot(doctor, "test-blocking-keys-phone");
+
+  for (const key of ["scheduler/last-run", "mailer/<b>`x`"]) await post("kv/deleterange", { key: base64(key) });
+  await see(doctor.getByRole("row", { name: /^elections OK/i }), "No unrelated key blocks");
+  await findings.first().waitFor({ state: "detached" });
+}
+
 export async function findsElectionsInALargeStore(browser: Browser): Promise<void> {
   await newCluster({ size: 1, links: false });
   await repeat(400, (i) => grant(i + 1));

@@ -2,7 +2,7 @@
 // `export { listsLeases } from "./leases";`. A task is an async function that takes the Browser.
 export { advisesOnALostQuorum, downloadsASnapshot, managesMembers, offersASignInWithoutAQuorum, warnsOnACutOffMember } from "./cluster";
 export { showsFindings, showsUsage } from "./doctor";
-export { findsElectionsInALargeStore, limitsLeasesToPermissions, listsAndRevokesLeases, tellsQueuesApart } from "./elections";
+export { findsElectionsInALargeStore, limitsLeasesToPermissions, listsAndRevokesLeases, namesKeysThatBlockElections, tellsQueuesApart } from "./elections";
 export { keepsDrafts, keepsDraftsForTheirUser } from "./drafts";
 export { managesFolders, restoresDeletedKeys, searchesKeys } from "./keys";
 export { limitsAUser } from "./limited_user";
