@@ -49,7 +49,7 @@ class RecordSweeper {
         Scan(folder);
         const bool is_last = !sidecar_ && interval > kLastRepeat;
         next_scan = is_last ? Clock::time_point::max() : Clock::now() + (polls ? kRound : interval);
-        interval = std::min(2 * interval, kLastRepeat * 2);
+        interval = sidecar_ ? std::min(2 * interval, kSidecarScan) : 2 * interval;
       }
       const Clock::time_point until = std::min(next_scan, AdvanceJobs());
       if (until == Clock::time_point::max()) return;
@@ -69,6 +69,7 @@ class RecordSweeper {
   using Clock = std::chrono::steady_clock;
   static constexpr std::chrono::milliseconds kFirstRepeat{2};
   static constexpr std::chrono::milliseconds kLastRepeat{2048};
+  static constexpr std::chrono::milliseconds kSidecarScan{1000};  // in case an event is missed
   static constexpr std::chrono::milliseconds kRound{10};  // where there is no event to wait for
   static constexpr std::chrono::milliseconds kRetryAfter{250};
   static constexpr std::chrono::hours kKeepForOthers{24};
