@@ -44,9 +44,10 @@ class Renewals {
     siginfo_t stopped{};
     waitid(P_PID, guardian, &stopped, WSTOPPED | WNOHANG);
     if (stopped.si_pid != 0) kill(guardian, SIGCONT);
-    const bool steps_down = hold_.shared()->stop_cause() == core::StopCause::kStepDown;
-    health_.Poll(guardian, /*paused=*/terminated_at_ || steps_down || InGrace(paused_at_));
-    if (health_.failed() || (terminated_at_ && !InGrace(terminated_at_))) {
+    const bool was_asked = hold_.shared()->stop_cause() != core::StopCause::kNone;
+    health_.Poll(guardian, /*paused=*/terminated_at_ || was_asked || InGrace(paused_at_));
+    const bool must_stop = health_.failed() || (terminated_at_ && !InGrace(terminated_at_));
+    if (must_stop && stop_cause_.empty()) {
       stop_cause_ = health_.failed() ? "the health check failed" : "--grace ended after SIGTERM";
       hold_.RequestStop();
     }

@@ -88,7 +88,7 @@ class Supervisor {
       poll(events, std::size(events),
            static_cast<int>(kLookEvery.count()) / (held_back_.empty() ? 1 : 10));
       LookAtHold();
-      if (!stop_sent && command.should_stop(guardian_)) {
+      if (command.should_stop(guardian_) && !stop_sent) {
         Send(ToGuardian{.kind = ToGuardian::kStop});
         stop_sent = true;
       }

@@ -29,8 +29,8 @@ struct CommandToGuard {
   std::chrono::milliseconds linger = std::chrono::seconds(5);
   // The socket to the watcher of fast failover (client/core/watcher_link.h), or -1.
   int watcher = -1;
-  // Called often. Once it returns true, the command is asked to exit. It is killed only at the end
-  // of the hold.
+  // Called often, until the command has ended. Once it returns true, the command is asked to exit.
+  // It is killed only at the end of the hold.
   std::function<bool(pid_t guardian)> should_stop = [](pid_t) { return false; };
   // Called for each signal that is forwarded to the command.
   std::function<void(int signal)> on_signal = [](int) {};

@@ -9,41 +9,52 @@
 #include <cstdint>
 #include <fstream>
 #include <string>
+#include <utility>
+#include <vector>
 
 #include "base/posix_launcher.h"
 #include "client/ctl/guard/link.h"
 
 namespace conclave::ctl {
 
-bool SignalWitness::Follow(pid_t command) {
-  // A command that keeps changing its title would cause restarts without end.
-  constexpr int kChangesMax = 32;
-  constexpr std::size_t kLengthMax = 100'000;  // of one argument
-  if (command < 0 || changes_ > kChangesMax) return false;
-  std::ifstream file("/proc/" + std::to_string(command) + "/cmdline");
-  std::string line;
-  for (std::string word;
-       std::getline(file, word, '\0') && line.size() + word.size() < kLengthMax;) {
-    if (!word.empty()) line += " " + word;
-  }
-  if (line == command_line_) return false;
-  command_line_ = ++changes_ > kChangesMax ? "" : line;
-  return true;
+SignalWitness::~SignalWitness() {
+  Stop(plain_);
+  Stop(titled_);
 }
 
 void SignalWitness::Poll(pid_t command) {
-  const bool is_outdated = Follow(command);
-  std::ifstream status("/proc/" + std::to_string(pid_) + "/status");
+  Collect(plain_);
+  Collect(titled_);
+  Follow(command);
+}
+
+void SignalWitness::Collect(IdleProcess& process) {
+  std::ifstream status("/proc/" + std::to_string(process.pid) + "/status");
   for (std::string word; status >> word && word != "ShdPnd:";) continue;
   std::uint64_t pending = 0;
-  status >> std::hex >> pending;
-  if (pending == 0 && !is_outdated) return;
+  if (!(status >> std::hex >> pending) || pending == 0) return;
   for (int signal = 1; pending != 0; ++signal, pending >>= 1) {
     if ((pending & 1) != 0) received_[signal] = BootTime();
   }
   // A blocked signal stays pending, so the next one needs a new process.
-  Stop();
-  Start();
+  Restart(process);
+}
+
+void SignalWitness::Follow(pid_t command) {
+  // A command that keeps changing its title would cause restarts without end.
+  constexpr int kChangesMax = 32;
+  constexpr std::size_t kLengthMax = 100'000;  // of one argument
+  if (command < 0 || title_changes_ > kChangesMax) return;
+  std::ifstream file("/proc/" + std::to_string(command) + "/cmdline");
+  std::string title;
+  for (std::string word;
+       std::getline(file, word, '\0') && title.size() + word.size() < kLengthMax;) {
+    if (!word.empty()) title += " " + word;
+  }
+  if (title == titled_.title) return;
+  titled_.title = title;
+  if (++title_changes_ > kChangesMax || title.empty()) return Stop(titled_);
+  Restart(titled_);
 }
 
 bool SignalWitness::Take(int signal, std::chrono::nanoseconds time) {
@@ -51,26 +62,29 @@ bool SignalWitness::Take(int signal, std::chrono::nanoseconds time) {
   return !received.empty() && received.mapped() > time - kWindow;
 }
 
-void SignalWitness::Start() {
+void SignalWitness::Restart(IdleProcess& process) {
+  Stop(process);
   std::array<int, 2> ends{};
   if (pipe2(ends.data(), O_CLOEXEC) != 0) return;
   const ScopedFd theirs(ends[0]);
-  input_.Reset(ends[1]);
+  process.input.Reset(ends[1]);
   Launcher launcher;
   launcher.Pass(theirs.get(), STDIN_FILENO);
   for (const int fd : {STDOUT_FILENO, STDERR_FILENO}) launcher.Open("/dev/null", O_WRONLY, fd);
   launcher.NewProcessGroup();  // a signal for the tool's group does not reach the command
   launcher.BlockAllSignals();
+  std::vector<std::string> arguments{"cat"};
   // `cat` gets to the second operand only at the end of its input, and no such file can exist.
-  if (launcher.Start("/bin/cat", {"cat", "-", "/dev/null/" + command_line_}, pid_) != 0) pid_ = -1;
+  if (!process.title.empty()) arguments = {"cat", "-", "/dev/null/" + process.title};
+  if (launcher.Start("/bin/cat", std::move(arguments), process.pid) != 0) process.pid = -1;
 }
 
-void SignalWitness::Stop() {
+void SignalWitness::Stop(IdleProcess& process) {
   // The pid is safe to use only while it is a child that has not been reaped.
-  if (pid_ > 0 && waitpid(pid_, nullptr, WNOHANG) == 0 && kill(pid_, SIGKILL) == 0) {
-    waitpid(pid_, nullptr, 0);
+  const pid_t pid = std::exchange(process.pid, -1);
+  if (pid > 0 && waitpid(pid, nullptr, WNOHANG) == 0 && kill(pid, SIGKILL) == 0) {
+    waitpid(pid, nullptr, 0);
   }
-  pid_ = -1;
 }
 
 }  // namespace conclave::ctl

@@ -1,7 +1,7 @@
 // Detects signals that a service manager sends to every process, as systemd does. The command has
 // such a signal already. The witness is an idle `cat` with all signals blocked. The guardian cannot
-// serve, because `pidof conclavectl` selects it without the command. The witness's argument
-// repeats the command's command line, so `pkill -f` selects both or neither. One thread.
+// serve, because `pidof conclavectl` selects it without the command. A second `cat` repeats the
+// command's command line, so `pkill -f` selects both or neither. One thread.
 #pragma once
 
 #include <sys/types.h>
@@ -20,8 +20,8 @@ class SignalWitness {
   static constexpr std::chrono::milliseconds kWindow{100};
 
   // Detects nothing if `cat` cannot be started.
-  SignalWitness() { Start(); }
-  ~SignalWitness() { Stop(); }
+  SignalWitness() { Restart(plain_); }
+  ~SignalWitness();
   SignalWitness(const SignalWitness&) = delete;
   SignalWitness& operator=(const SignalWitness&) = delete;
 
@@ -32,15 +32,22 @@ class SignalWitness {
   bool Take(int signal, std::chrono::nanoseconds time);
 
  private:
-  // Returns true if the command line has changed, so that the witness needs a restart.
-  bool Follow(pid_t command);
-  void Start();
-  void Stop();
+  struct IdleProcess {
+    pid_t pid = -1;
+    ScopedFd input;  // the process exits when this is closed
+    std::string title;
+  };
 
-  pid_t pid_ = -1;
-  std::string command_line_;
-  int changes_ = 0;
-  ScopedFd input_;  // the witness exits when this is closed
+  // Records the process's pending signals, and restarts it if there are any.
+  void Collect(IdleProcess& process);
+  // Restarts `titled_` if the command has changed its command line.
+  void Follow(pid_t command);
+  static void Restart(IdleProcess& process);
+  static void Stop(IdleProcess& process);
+
+  IdleProcess plain_;
+  IdleProcess titled_;
+  int title_changes_ = 0;
   std::map<int, std::chrono::nanoseconds> received_;
 };
 
