@@ -318,7 +318,10 @@
   BUG(kClaimedAddressUsed, 290, "an old rehearsal starts to serve at an address of its source", "unit test: jepsen-style-tests/simulator/forming/leftovers_test.cc") \
   BUG(kContradictionIgnored, 291, "a rolled-back majority overwrites the intact member", "unit test: jepsen-style-tests/simulator/forming/leftovers_test.cc") \
   BUG(kEqualTermsTrusted, 292, "entries of a term that a rolled-back majority has used again count as equal", "unit test: jepsen-style-tests/simulator/forming/leftovers_test.cc") \
-  BUG(kContradictedCopyDeleted, 293, "a removed member deletes entries that a rolled-back majority lacks", "unit test: jepsen-style-tests/simulator/forming/leftovers_test.cc")
+  BUG(kContradictedCopyDeleted, 293, "a removed member deletes entries that a rolled-back majority lacks", "unit test: jepsen-style-tests/simulator/forming/leftovers_test.cc") \
+  /* Raising the revision. */ \
+  BUG(kRaiseFallsShort, 294, "a raise ends one revision below the requested one", "raise-rules: raise-fell-short") \
+  BUG(kOvertakenRaiseApplied, 295, "a raise is compared with the revision only on arrival", "raise-rules: wrong-raise")
 // clang-format on
 
 namespace conclave {

@@ -21,7 +21,7 @@ conclave_test(conclave_kvstore_test
     result_table_test.cc store_crash_test.cc store_model_test.cc txn_test.cc large_values_test.cc range_view_test.cc usage_test.cc
     errors_test.cc command_check_test.cc command_test.cc request_identity_test.cc
   APART members_test.cc range_test.cc validate_test.cc
-  APART txn_read_test.cc
+  APART raise_test.cc txn_read_test.cc
   DEPS conclave_kvstore conclave_kv_store_oracle SLOW_UNDER_TSAN LABELS unit main)
 conclave_test(kv_large_command_test SOURCES large_command_test.cc revoke_batch_test.cc DEPS conclave_kvstore SLOW_UNDER_TSAN)
 # The same code with the bugs that can be switched on.

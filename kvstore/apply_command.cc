@@ -13,10 +13,14 @@
 #include "kvstore/engine/cached_only.h"
 #include "kvstore/errors.h"
 #include "kvstore/mvcc/compaction.h"
+#include "kvstore/mvcc/raise.h"
 #include "kvstore/mvcc/txn.h"
 #include "kvstore/mvcc/write_txn.h"
 #include "kvstore/mvcc_store.h"
+#include "kvstore/proto/revision.pb.h"
 #include "kvstore/proto/roster.pb.h"
+#include "kvstore/restored_revision.h"
+#include "kvstore/revision_clock.h"
 #include "kvstore/tree/layout.h"
 #include "kvstore/validate.h"
 
@@ -88,6 +92,8 @@ ApplyResult MvccStore::ApplyCommand(const Command& command, bool want_response) 
       return {};
     case CommandKind::kTree:
       return ApplyTree(command.request);
+    case CommandKind::kRaiseRevision:
+      return ApplyRaiseRevision(command.request);
   }
   EndForEntry("command that this version supports");
 }
@@ -255,6 +261,18 @@ ApplyResult MvccStore::ApplyCompact(std::string_view request) {
   compacted_ = true;
   result.response.emplace<etcdserverpb::CompactionResponse>().mutable_header()->set_revision(
       keys_->revision);
+  return result;
+}
+
+// The member that proposed it has checked the limits, because one of them depends on its clock.
+ApplyResult MvccStore::ApplyRaiseRevision(std::string_view request) {
+  const int64_t revision = Parse<conclavepb::RaiseRevisionRequest>(request).revision();
+  ApplyResult result;
+  auto& response = result.response.emplace<conclavepb::RaiseRevisionResponse>();
+  response.set_previous_revision(keys_->revision);
+  SkipToRevision(std::min(revision, kRaisedRevisionMax), keys_.get(), &lessor_);
+  response.mutable_header()->set_revision(keys_->revision);
+  NoteLongRaise(response.previous_revision(), keys_->revision, keys_->drain.batch());
   return result;
 }
 

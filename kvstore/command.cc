@@ -53,6 +53,7 @@ bool IsKnown(CommandKind kind) {
     case CommandKind::kAuthUpgrade:
     case CommandKind::kRoster:
     case CommandKind::kTree:
+    case CommandKind::kRaiseRevision:
       return true;
   }
   return false;

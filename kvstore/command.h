@@ -47,6 +47,8 @@ enum class CommandKind : uint8_t {
   kAuthUpgrade = 17,
   kRoster = 18,  // conclavepb.RosterChange, only once every member supports it
   kTree = 19,    // kvstore/tree/tree_command.h, likewise
+  // conclavepb.RaiseRevisionRequest, likewise.
+  kRaiseRevision = 20,
 };
 
 struct CommandHeader {

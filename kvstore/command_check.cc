@@ -6,6 +6,7 @@
 #include "fmt/format.h"
 #include "kvstore/command.h"
 #include "kvstore/proto/auth_change.pb.h"
+#include "kvstore/proto/revision.pb.h"
 #include "kvstore/proto/roster.pb.h"
 #include "kvstore/proto/rpc.pb.h"
 #include "kvstore/tree/tree_command.h"
@@ -127,6 +128,8 @@ bool ParsesAsIts(CommandKind kind, std::string_view request) {
       return ParsesAs<conclavepb::RosterChange>(request);
     case CommandKind::kTree:
       return tree::DecodeTreeCommand(request).has_value();
+    case CommandKind::kRaiseRevision:
+      return ParsesAs<conclavepb::RaiseRevisionRequest>(request);
   }
   return false;
 }

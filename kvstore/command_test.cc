@@ -124,7 +124,7 @@ TEST(Command, AMemberItselfHasNoName) {
   EXPECT_FALSE(DecodeCommand(EncodedTxn(""))->principal.present());
 }
 
-TEST(Command, OnlyTheNineteenKindsAreKnown) {
+TEST(Command, OnlyTheTwentyKindsAreKnown) {
   std::string payload = EncodedTxn("");
   for (int kind = 0; kind <= 255; ++kind) {
     payload[0] = static_cast<char>(kind);
@@ -137,7 +137,7 @@ TEST(Command, OnlyTheNineteenKindsAreKnown) {
       EXPECT_EQ(command.status().code(), absl::StatusCode::kDataLoss) << kind;
       const absl::StatusOr<Command> with = DecodeCommand(payload + identity);
       EXPECT_EQ(with.ok(), kind >= 129 && kind <= 134) << kind;
-    } else if (kind >= 1 && kind <= 19) {
+    } else if (kind >= 1 && kind <= 20) {
       ASSERT_TRUE(command.ok()) << kind;
       EXPECT_EQ(static_cast<int>(command->header.kind), kind);
     } else {

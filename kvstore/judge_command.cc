@@ -28,6 +28,7 @@ absl::Status MvccStore::Judge(const Command& command) {
     }
     case CommandKind::kCompact:
     case CommandKind::kAuth:
+    case CommandKind::kRaiseRevision:
       return auth_.CheckRoot(principal);
     // What members do themselves, and what the member that was asked has judged.
     case CommandKind::kAuthUpgrade:

@@ -20,6 +20,7 @@
 #include "kvstore/mvcc/history_view.h"
 #include "kvstore/mvcc/kept_bytes.h"
 #include "kvstore/mvcc/key_change.h"
+#include "kvstore/mvcc/raise.h"
 #include "kvstore/mvcc/range.h"
 #include "kvstore/mvcc/range_view.h"
 #include "kvstore/mvcc/txn.h"
@@ -495,6 +496,8 @@ StoreView MvccStore::ViewAll() const {
           .auth_enabled = auth_.enabled(),
           .auth_revision = auth_.revision()};
 }
+
+int64_t MvccStore::RevisionBack(int64_t count) const { return CountBack(*keys_, count); }
 
 std::vector<SharedRevisionEvents> MvccStore::ReadEvents(int64_t from, size_t revisions_max,
                                                         size_t bytes_max) const {

@@ -40,6 +40,7 @@ class MvccStore final : public Store {
 
   int64_t revision() const override { return keys_->revision; }
   int64_t compact_revision() const override { return keys_->compact_revision; }
+  int64_t RevisionBack(int64_t count) const override;
   std::vector<SharedRevisionEvents> ReadEvents(int64_t from, size_t revisions_max,
                                                size_t bytes_max) const override;
   std::optional<Record> RecordAt(std::string_view key, Revision revision) const override;
@@ -158,6 +159,7 @@ class MvccStore final : public Store {
   ApplyResult ApplyDeleteRange(std::string_view request, bool want_response);
   ApplyResult ApplyTransaction(std::string_view request, bool want_response);
   ApplyResult ApplyCompact(std::string_view request);
+  ApplyResult ApplyRaiseRevision(std::string_view request);
   ApplyResult ApplyLeaseGrant(std::string_view request);
   ApplyResult ApplyLeaseRevoke(std::string_view request);
   absl::Status RevokeLease(int64_t id);

@@ -21,6 +21,13 @@ void PutRestoredRevision(int64_t revision, WriteBatch& batch);
 // revision, all in one batch. The store must be closed. Fails with DataLoss if it is corrupt.
 absl::Status RaiseRevision(Engine& engine, int64_t revision);
 
+// Records a raise of a running store (mvcc/raise.h) if it has passed kRestoreRevisionStep.
+void NoteLongRaise(int64_t from, int64_t to, WriteBatch& batch);
+
+// Returns `revision`, the store's, unless only a raise has taken it to kRestoreRevisionStep. It
+// then returns the revision before that raise, so that the store does not look like a restored one.
+int64_t RevisionWithoutLongRaises(const EngineReader& engine, int64_t revision);
+
 // Returns true if `revision` is older than the recorded one. Reads one engine entry if `revision`
 // is compacted. Must not be called while a batch is being applied.
 bool PrecedesRestore(const Store& store, int64_t revision);

@@ -44,6 +44,10 @@ std::optional<RevisionClock> ParseRevisionClock(std::string_view text) {
   return std::nullopt;
 }
 
+int64_t LowestRevisionAfterRestore(int64_t now_ms) {
+  return IsPlausibleTime(now_ms) ? SlowRevisionAt(now_ms) : kRestoreRevisionStep;
+}
+
 RaisedRevision RevisionAfterRestore(int64_t known, const RestoreClock& clock) {
   std::string_view problem;
   if (!IsPlausibleTime(clock.now_ms)) {

@@ -11,6 +11,8 @@ namespace conclave::kv {
 
 // Lua's JSON library writes 14 digits, so it rounds the revisions from this one on.
 inline constexpr int64_t kFirstLongRevision = 100'000'000'000'000;
+// A raise goes no further. The rest lasts for three years of 100,000 writes a second.
+inline constexpr int64_t kRaisedRevisionMax = 90'000'000'000'000;
 
 enum class RevisionClock : uint8_t {
   kAuto,          // slow, unless the history may have used microseconds before
@@ -34,6 +36,9 @@ struct RaisedRevision {
   int64_t revision = 0;
   std::string warning = {};  // one line, or empty
 };
+
+// Returns the lowest revision at which a restore at that time continues, whatever its source.
+int64_t LowestRevisionAfterRestore(int64_t now_ms);
 
 // Returns a revision above `known`, and not below kRestoreRevisionStep. It also exceeds the lost
 // revisions, unless the cluster has on average written faster than the clock counts. If the time is

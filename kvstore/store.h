@@ -29,6 +29,7 @@
 #include "kvstore/mvcc/operation_counts.h"
 #include "kvstore/mvcc/range_view.h"
 #include "kvstore/mvcc/read_allowance.h"
+#include "kvstore/proto/revision.pb.h"
 #include "kvstore/proto/rpc.pb.h"
 #include "kvstore/roster.h"
 #include "kvstore/tree/reply.h"
@@ -48,7 +49,8 @@ using Response =
                  etcdserverpb::LeaseGrantResponse, etcdserverpb::LeaseRevokeResponse,
                  etcdserverpb::AlarmResponse, etcdserverpb::MemberAddResponse,
                  etcdserverpb::MemberRemoveResponse, etcdserverpb::MemberPromoteResponse,
-                 etcdserverpb::MemberUpdateResponse, etcdserverpb::AuthenticateResponse>;
+                 etcdserverpb::MemberUpdateResponse, etcdserverpb::AuthenticateResponse,
+                 conclavepb::RaiseRevisionResponse>;
 
 struct ApplyResult {
   absl::Status status;  // one of the errors table, or OK

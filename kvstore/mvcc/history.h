@@ -18,6 +18,9 @@ class History {
   virtual int64_t revision() const = 0;
   // The last compacted revision; -1 if never compacted. Revisions below it are gone.
   virtual int64_t compact_revision() const = 0;
+  // Returns the revision that is `count` revisions before the newest. Revisions that a raise has
+  // skipped do not count. The result may be compacted, or below 1.
+  virtual int64_t RevisionBack(int64_t count) const { return revision() - count; }
 
   // The revisions >= `from` that changed something, ascending, at most `revisions_max` of them and
   // no more once their keys and values pass `bytes_max`. Empty means there are none up to

@@ -197,6 +197,8 @@ void Hub::Reload(const History* history) {
 
 void Hub::Publish(const std::vector<SharedRevisionEvents>& revisions) {
   for (const SharedRevisionEvents& revision : revisions) {
+    // The ring is indexed by revision, so it cannot span the revisions that a raise has skipped.
+    if (revision->revision > published_revision_ + 1) source_.recent().Clear();
     source_.recent().Add(revision);
     published_revision_ = revision->revision;
     if (!synced_.empty()) Deliver(*revision);

@@ -13,7 +13,7 @@ conclave_library(conclave_api
     locks/key_changes.cc locks/lock_service.cc member.cc maintenance/member_statuses.cc maintenance/probes.cc locks/queues.cc
     maintenance/voter_links.cc
     maintenance/snapshot_stream.cc maintenance/diagnosis_service.cc configuration/configuration_backend.cc
-    configuration/flag_cache.cc configuration/flag_service.cc configuration/stale_read.cc maintenance/roster_service.cc
+    configuration/flag_cache.cc configuration/flag_service.cc configuration/stale_read.cc maintenance/revision_service.cc maintenance/roster_service.cc
     maintenance/backup_service.cc
   APART
     locks/place_in_queue.cc maintenance/snapshot_service.cc maintenance/cluster_service.cc maintenance/maintenance_service.cc
@@ -38,7 +38,7 @@ conclave_test(conclave_api_test
     configuration/configuration_backend_test.cc maintenance/downgrade_test.cc locks/election_service_test.cc locks/lock_service_test.cc
     maintenance/snapshot_service_test.cc configuration/flag_cache_test.cc common/stream_admission_test.cc
   APART leases/lease_limit_test.cc leases/lease_service_test.cc common/audited_call_test.cc kv/txn_reply_test.cc
-  APART common/range_reply_test.cc
+  APART common/range_reply_test.cc maintenance/revision_service_test.cc
   APART common/request_identity_test.cc configuration/rollout_service_test.cc
   DEPS conclave_api_testing ONE_THREAD)
 conclave_test(blocking_keys_test SOURCES locks/blocking_keys_test.cc DEPS conclave_api_testing ONE_THREAD)

@@ -7,6 +7,7 @@
 #include "server/api/kv/usage_service.h"
 #include "server/api/kv/znode_service.h"
 #include "server/api/maintenance/backup_service.h"
+#include "server/api/maintenance/revision_service.h"
 #include "server/api/maintenance/roster_service.h"
 #include "server/zookeeper/service.h"
 
@@ -98,6 +99,7 @@ Member::Member(MemberOptions options, std::unique_ptr<Node> node, PeerCalls* pee
   AddFeaturesService(methods_, context_);
   AddMembersService(methods_, context_);
   AddRosterService(methods_, context_);
+  AddRevisionService(methods_, context_);
   AddConfigurationService(methods_, context_);
   flags_.AddTo(methods_, context_);
   AddUsageService(methods_, context_);

@@ -12,6 +12,7 @@
 #include "kvstore/proto/election.pb.h"
 #include "kvstore/proto/flag_evaluation.pb.h"
 #include "kvstore/proto/lock.pb.h"
+#include "kvstore/proto/revision.pb.h"
 #include "kvstore/proto/rollout.pb.h"
 #include "kvstore/proto/rpc.pb.h"
 #include "server/audit/audit_transaction.h"
@@ -47,6 +48,11 @@ void DescribeOne(const etcdserverpb::DeleteRangeRequest& request, AuditRecord& r
 
 void DescribeOne(const etcdserverpb::CompactionRequest& request, AuditRecord& record) {
   record.Number(AuditField::kRevision, request.revision());
+}
+
+void DescribeOne(const conclavepb::RaiseRevisionRequest& request, AuditRecord& record) {
+  record.Number(AuditField::kRevision, request.revision());
+  if (request.force()) record.Text(AuditField::kAction, "force");
 }
 
 void DescribeOne(const etcdserverpb::WatchRequest& request, AuditRecord& record) {
@@ -275,7 +281,7 @@ Describers AllDescribers() {
       conclavepb::ConfigurationGetRequest, conclavepb::ConfigurationHistoryRequest,
       conclavepb::ConfigurationInstancesRequest, conclavepb::ConfigurationListRequest,
       conclavepb::ConfigurationRollbackRequest, conclavepb::ConfigurationResumeRequest,
-      conclavepb::ConfigurationRolloutStatusRequest>();
+      conclavepb::ConfigurationRolloutStatusRequest, conclavepb::RaiseRevisionRequest>();
 }
 
 }  // namespace

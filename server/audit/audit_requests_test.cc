@@ -13,6 +13,7 @@
 #include "google/protobuf/text_format.h"
 #include "kvstore/proto/election.pb.h"
 #include "kvstore/proto/lock.pb.h"
+#include "kvstore/proto/revision.pb.h"
 #include "kvstore/proto/rpc.pb.h"
 #include "nlohmann/json.hpp"
 #include "server/audit/audit_log.h"
@@ -96,6 +97,8 @@ TEST(AuditRequestsTest, EachKindOfRequestSaysWhatItIsAbout) {
             R"("keys":[{"op":"put","key":"a"}])");
   EXPECT_EQ(DescribeText<DeleteRangeRequest>("key: 'a'"), R"("keys":[{"op":"delete","key":"a"}])");
   EXPECT_EQ(DescribeText<CompactionRequest>("revision: 7"), R"("revision":7)");
+  EXPECT_EQ(DescribeText<conclavepb::RaiseRevisionRequest>("revision: 7 force: true"),
+            R"("revision":7,"action":"force")");
   EXPECT_EQ(DescribeText<WatchRequest>("create_request { key: 'a' range_end: 'b' }"),
             R"("keys":[{"op":"watch","key":"a","end":"b"}])");
   EXPECT_EQ(DescribeText<WatchRequest>("cancel_request { watch_id: 5 }"),

@@ -37,6 +37,7 @@ constexpr std::pair<std::string_view, std::string_view> kMethods[] = {
     {"cluster/member/status", "conclavepb.Members/Status"},
     {"cluster/roster", "conclavepb.Roster/Get"},
     {"cluster/resize", "conclavepb.Roster/Resize"},
+    {"cluster/raise-revision", "conclavepb.Revision/Raise"},
     {"cluster/diagnosis", "conclavepb.Diagnosis/Get"},
     {"config/check", "conclavepb.Configuration/Check"},
     {"config/mask", "conclavepb.Configuration/Mask"},

@@ -13,6 +13,7 @@
 #include "kvstore/proto/health.pb.h"
 #include "kvstore/proto/lock.pb.h"
 #include "kvstore/proto/member_status.pb.h"
+#include "kvstore/proto/revision.pb.h"
 #include "kvstore/proto/rollout.pb.h"
 #include "kvstore/proto/roster.pb.h"
 #include "kvstore/proto/rpc.pb.h"
@@ -57,6 +58,7 @@ std::vector<KnownMethod> KnownMethods() {
         conclavepb::FeaturesRequest::descriptor()->file(),
         conclavepb::FlagsEvaluateRequest::descriptor()->file(),
         conclavepb::MembersStatusRequest::descriptor()->file(),
+        conclavepb::RaiseRevisionRequest::descriptor()->file(),
         conclavepb::RosterRequest::descriptor()->file(),
         grpc::health::v1::HealthCheckRequest::descriptor()->file()}) {
     for (int i = 0; i < file->service_count(); ++i) {

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <string>
+#include <string_view>
 #include <utility>
 
 #include "base/probe.h"
@@ -23,11 +24,23 @@ std::string NameOf(const etcdserverpb::Member& member) {
                      member.name().empty() ? "not started yet" : member.name());
 }
 
+// Returns true if a release with read replicas can lack the feature.
+bool IsNewerThanReplicas(PeerFeature feature) {
+  return feature == &peerpb::FeaturesResponse::tree ||
+         feature == &peerpb::FeaturesResponse::raise_revision;
+}
+
+std::string_view PurposeOf(PeerFeature feature) {
+  if (feature == &peerpb::FeaturesResponse::raise_revision) return "raising the revision";
+  return feature == &peerpb::FeaturesResponse::tree ? "ZooKeeper clients" : "authentication";
+}
+
 // Returns the error for a member of a release without `feature`.
 absl::Status NotSupported(const etcdserverpb::Member& member, PeerFeature feature) {
-  if (feature != &peerpb::FeaturesResponse::tree) return kv::ErrNotCapable();
-  return absl::FailedPreconditionError(fmt::format(
-      "{} runs a release that does not support ZooKeeper clients; upgrade it", NameOf(member)));
+  if (!IsNewerThanReplicas(feature)) return kv::ErrNotCapable();
+  return absl::FailedPreconditionError(
+      fmt::format("{} runs a release that does not support {}; upgrade it", NameOf(member),
+                  PurposeOf(feature)));
 }
 
 // What one member's answer means for all.
@@ -35,11 +48,10 @@ absl::Status Judge(const etcdserverpb::Member& member, PeerFeature feature,
                    const absl::StatusOr<std::string>& answer) {
   if (absl::IsUnimplemented(answer.status())) return NotSupported(member, feature);
   if (!answer.ok()) {
-    return absl::UnavailableError(fmt::format(
-        "conclave: cannot verify that {} runs a release that supports "
-        "{}, because it is unreachable; start it, or remove it from the cluster",
-        NameOf(member),
-        feature == &peerpb::FeaturesResponse::tree ? "ZooKeeper clients" : "authentication"));
+    return absl::UnavailableError(
+        fmt::format("conclave: cannot verify that {} runs a release that supports "
+                    "{}, because it is unreachable; start it, or remove it from the cluster",
+                    NameOf(member), PurposeOf(feature)));
   }
   peerpb::FeaturesResponse features;
   const bool knows = features.ParseFromString(*answer) && (features.*feature)();
@@ -63,10 +75,9 @@ void WhenAllSupport(Node& node, PeerCalls& peers, PeerFeature feature, PeerFeatu
   survey->done = std::move(done);
   survey->open = 1;  // this member, which is the last to answer
   for (const etcdserverpb::Member& member : node.members().Known()) {
-    // Every release with read replicas has the features that are older than the tree, so a replica
-    // that is down need not block those.
+    // A replica that is down need not block a feature that it must have.
     const bool is_replica = node.store().roster().replicas.contains(member.id());
-    const bool is_known = is_replica && feature != &peerpb::FeaturesResponse::tree;
+    const bool is_known = is_replica && !IsNewerThanReplicas(feature);
     if (is_known || member.id() == node.id().value()) continue;
     ++survey->open;
     peers.CallPeer(raft::NodeId(member.id()), PeerMethod::kFeatures, {}, kPatience,
@@ -86,6 +97,7 @@ PeerFeatures::PeerFeatures(Node* node, PeerCalls* peers) : node_(node), peers_(p
     features.set_auth_upgrade(true);
     features.set_roster(true);
     features.set_tree(true);
+    features.set_raise_revision(true);
     features.set_zone(node->options().zone);
     answer(features.SerializeAsString());
   });
@@ -108,6 +120,10 @@ void PeerFeatures::WhenAllKnowRoster(Done done) {
 
 void PeerFeatures::WhenAllKnowTree(Done done) {
   WhenAllSupport(*node_, *peers_, &peerpb::FeaturesResponse::tree, std::move(done));
+}
+
+void PeerFeatures::WhenAllKnowRaise(Done done) {
+  WhenAllSupport(*node_, *peers_, &peerpb::FeaturesResponse::raise_revision, std::move(done));
 }
 
 void PeerFeatures::TryAuthUpgrade(absl::AnyInvocable<void()> done) {

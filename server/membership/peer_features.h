@@ -30,6 +30,8 @@ class PeerFeatures {
   // Calls `done` with OK if every member and read replica supports kv::CommandKind::kTree. An error
   // names a member that does not, or that is unreachable.
   void WhenAllKnowTree(Done done);
+  // Does the same for kv::CommandKind::kRaiseRevision.
+  void WhenAllKnowRaise(Done done);
 
   // Replicates kv::AuthStore::Upgrade if every member supports it, then calls `done` whatever the
   // outcome. The leader also tries this once a second while authentication is enabled.

@@ -75,7 +75,7 @@ void AutoCompactor::TakeSample() {
 }
 
 int64_t AutoCompactor::Target() const {
-  if (!ByTime(options_)) return history_->revision() - options_.revisions;
+  if (!ByTime(options_)) return history_->RevisionBack(options_.revisions);
   const Sample& oldest = samples_.front();
   return lane_->Now() - oldest.at >= options_.period ? oldest.revision : 0;
 }

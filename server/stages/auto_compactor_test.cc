@@ -30,6 +30,7 @@ class FakeHistory : public kv::History {
  public:
   int64_t revision() const override { return revision_; }
   int64_t compact_revision() const override { return compact_revision_; }
+  int64_t RevisionBack(int64_t count) const override { return revision_ - skipped_ - count; }
   std::vector<kv::SharedRevisionEvents> ReadEvents(int64_t, size_t, size_t) const override {
     return {};
   }
@@ -39,6 +40,7 @@ class FakeHistory : public kv::History {
 
   int64_t revision_ = 1;
   int64_t compact_revision_ = -1;
+  int64_t skipped_ = 0;  // by a recent raise
 };
 
 class AutoCompactorTest : public ::testing::Test {
@@ -144,6 +146,15 @@ TEST_F(AutoCompactorTest, ByCountItKeepsThatManyAndRunsEveryFiveMinutes) {
   EXPECT_THAT(Compacted(), ElementsAre(50));
   lane_.Advance(kHour);
   EXPECT_THAT(Compacted(), IsEmpty());
+}
+
+TEST_F(AutoCompactorTest, ByCountItDoesNotCountSkippedRevisions) {
+  Start({.revisions = 100});
+  Lead(1);
+  history_.revision_ = 1'000'150;
+  history_.skipped_ = 1'000'000;
+  lane_.Advance(5 * kMinute);
+  EXPECT_THAT(Compacted(), ElementsAre(50));
 }
 
 TEST_F(AutoCompactorTest, OnlyTheLeaderDecidesAndANewOneKnowsThePast) {

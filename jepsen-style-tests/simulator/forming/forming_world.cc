@@ -263,6 +263,14 @@ void FormingWorld::Resize(size_t via, size_t size) {
              {});
 }
 
+void FormingWorld::RaiseRevision(size_t via, int64_t revision, std::function<void()> succeeded) {
+  Note(fmt::format("the operator raises the revision to {}", revision));
+  conclavepb::RaiseRevisionRequest request;
+  request.set_revision(revision);
+  CallMember(via, {.path = "/conclavepb.Revision/Raise", .message = request.SerializeAsString()},
+             [succeeded = std::move(succeeded)](std::string_view) { succeeded(); });
+}
+
 void FormingWorld::RemoveMember(size_t via, uint64_t member) {
   Note(fmt::format("the operator removes {:x}", member));
   history_.removals_requested.insert(member);

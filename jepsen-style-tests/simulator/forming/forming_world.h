@@ -69,6 +69,8 @@ class FormingWorld {
   void SetDns(std::set<size_t> hidden, bool stale = false);
   // Asks the member on machine `via` to change the cluster's size.
   void Resize(size_t via, size_t size);
+  // Calls `succeeded` when the cluster has raised its revision.
+  void RaiseRevision(size_t via, int64_t revision, std::function<void()> succeeded);
   // Asks the member on machine `via` to remove a member.
   void RemoveMember(size_t via, uint64_t member);
 

@@ -4,11 +4,13 @@
 
 #include <algorithm>
 #include <numeric>
+#include <set>
 #include <vector>
 
 #include "base/test_scale.h"
 #include "jepsen-style-tests/simulator/forming/check.h"
 #include "jepsen-style-tests/simulator/forming/test_steps.h"
+#include "kvstore/restored_revision.h"
 
 namespace conclave::sim::forming {
 namespace {
@@ -156,6 +158,30 @@ TEST(IdentityTest, AReplicaKeepsTheLastCopyWhenTheVotersStartAnEmptyCluster) {
   };
   ExpectMutantFound(SeededBug::kReplicaJoinsEmptyCluster, {.replicas = 1}, faults,
                     "displaced replica");
+}
+
+// The checker excuses a replica that was down for this long, so the test counts its clusters.
+TEST(IdentityTest, AReplicaDoesNotTakeARaisedRevisionForARestore) {
+  for (const SeededBug bug : {SeededBug::kNone, SeededBug::kReplicaJoinsEmptyCluster}) {
+    const WithSeededBug with(bug);
+    bool raised = false;
+    FormingWorld world({.replicas = 1});
+    Form(world);
+    world.machine(3).Kill();
+    for (size_t i = 0; i < 3; ++i) world.machine(i).Wipe();
+    for (size_t i = 0; i < 3; ++i) world.machine(i).Start();
+    ASSERT_TRUE(world.RunUntil([&] { return world.machine(0).serving(); })) << world.LastLines();
+    world.RunFor(Seconds(5));
+    world.RaiseRevision(0, kv::kRestoreRevisionStep, [&raised] { raised = true; });
+    ASSERT_TRUE(world.RunUntil([&] { return raised; })) << world.LastLines();
+    world.machine(3).Start();
+    world.RunFor(Seconds(30));
+    std::set<uint64_t> clusters;
+    for (const History::Start& start : world.history().starts) {
+      if (world.history().disks[start.disk].replica) clusters.insert(start.cluster);
+    }
+    EXPECT_EQ(clusters.size(), bug == SeededBug::kNone ? 1U : 2U) << world.LastLines();
+  }
 }
 
 // Each action starts from a healthy cluster. `voters` are the machines in use.

@@ -89,6 +89,7 @@ class ObservedStore final : public kv::Store {
 
   int64_t revision() const override { return store_->revision(); }
   int64_t compact_revision() const override { return store_->compact_revision(); }
+  int64_t RevisionBack(int64_t count) const override { return store_->RevisionBack(count); }
   std::vector<kv::SharedRevisionEvents> ReadEvents(int64_t from, size_t revisions_max,
                                                    size_t bytes_max) const override;
   std::optional<kv::Record> RecordAt(std::string_view key, kv::Revision revision) const override;

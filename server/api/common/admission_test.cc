@@ -156,6 +156,7 @@ std::vector<Question> ClusterMethods() {
       {"/conclavepb.Members/Status", Needs::kUser, ""},
       {"/conclavepb.Roster/Get", Needs::kUser, ""},
       {"/conclavepb.Roster/Resize", Needs::kRoot, ""},
+      {"/conclavepb.Revision/Raise", Needs::kRoot, ""},
       {"/conclavepb.Configuration/Check", Needs::kUser, ""},
       {"/conclavepb.Configuration/Get", Needs::kUser, ""},
       {"/conclavepb.Configuration/History", Needs::kUser, ""},
@@ -330,7 +331,7 @@ TEST_F(AdmissionTest, EveryMethodOfTheProtosHasAPolicy) {
   size_t found = 0;
   for (const char* file :
        {"rpc", "diagnosis", "usage", "lock", "election", "health", "features", "member_status",
-        "roster", "config_check", "flag_evaluation", "backup", "rollout"}) {
+        "roster", "config_check", "flag_evaluation", "backup", "rollout", "revision"}) {
     const auto* const protos = google::protobuf::DescriptorPool::generated_pool()->FindFileByName(
         "kvstore/proto/" + std::string(file) + ".proto");
     ASSERT_NE(protos, nullptr) << file;

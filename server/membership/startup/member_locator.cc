@@ -158,7 +158,8 @@ peerpb::JoinRequest MemberLocator::OwnRequest() const {
                                           : node_->core().last_index().value());
   process.set_has_leader(HasLeader());
   process.set_stranded(!stranded_.empty() && !HasLeader());
-  process.set_revision(parts_.storage->store->revision());
+  process.set_revision(
+      kv::RevisionWithoutLongRaises(*parts_.storage->engine, parts_.storage->store->revision()));
   return request;
 }
 
