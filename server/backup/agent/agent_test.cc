@@ -32,6 +32,31 @@ TEST_F(AgentTest, RestoresEveryRevisionDespiteFailuresKillsAndASecondAgent) {
   EXPECT_THAT(log_, ::testing::Not(Contains(HasSubstr("verification failed"))));
 }
 
+TEST_F(AgentTest, RestoresEveryRevisionAcrossRaises) {
+  Pass(1'000);
+  for (const size_t agents : {1, 0, 2, 1}) {
+    Restart(agents);
+    cluster_.Raise(cluster_.revision() + 8);
+    Work(8);
+    cluster_.Raise(cluster_.revision() + 5);
+    Pass(5'000);
+  }
+  Pass(20'000);
+  ASSERT_EQ(Timelines().size(), 1U);
+  ExpectRestores(1, cluster_.revision());
+  const auto result = VerifyTimeline(store_, Timelines()[0], workspace_);
+  EXPECT_THAT(result->problems, IsEmpty());
+  EXPECT_GE(result->comparisons, 1U);
+}
+
+TEST_F(AgentTest, ARaiseDoesNotHideMissingRevisions) {
+  Work(3);
+  cluster_.history.emplace_back();  // a revision whose events the watch omits
+  cluster_.Raise(20);
+  Pass(5'000);
+  EXPECT_EQ(Timelines().size(), 2U);
+}
+
 TEST_F(AgentTest, UploadsTheLastWritesWhenItStopsOrLosesTheCluster) {
   Pass(1'000);
   cluster_.Write({{"a", "1"}});

@@ -9,6 +9,7 @@
 #include "base/coding.h"
 #include "base/hash64.h"
 #include "base/text.h"
+#include "kvstore/proto/raise_marker.h"
 #include "server/backup/restore/digest.h"
 
 namespace conclave::backup {
@@ -167,6 +168,13 @@ uint64_t ExtendDigest(uint64_t digest, const mvccpb::Event& event) {
     PutFixed64(numbers, number);
   }
   return Hash64(numbers) | 1;  // 0 means unknown
+}
+
+bool FollowsRevision(const mvccpb::Event& event, int64_t revision) {
+  const mvccpb::KeyValue& record = event.kv();
+  return record.mod_revision() == revision + 1 ||
+         (record.mod_revision() > revision &&
+          kv::RevisionBeforeRaise(record.key(), record.value()) == revision);
 }
 
 }  // namespace conclave::backup

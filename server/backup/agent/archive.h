@@ -56,4 +56,8 @@ absl::Status CheckListedParts(ObjectStore& store, const Timeline& timeline, cons
 // Returns the hash of a revision's events, given the hash of those before `event`, or 0.
 uint64_t ExtendDigest(uint64_t digest, const mvccpb::Event& event);
 
+// Returns true if `event` belongs to the next revision after `revision` that has events. That is
+// `revision` + 1, unless the event is the marker of a raise, which names the revision before it.
+bool FollowsRevision(const mvccpb::Event& event, int64_t revision);
+
 }  // namespace conclave::backup

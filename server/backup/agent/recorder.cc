@@ -274,9 +274,9 @@ absl::Status Recorder::TakeEvent(mvccpb::Event& event) {
   const int64_t number = event.kv().mod_revision();
   if (number != open_.number) {
     if (absl::Status s = CompleteRevision(); !s.ok()) return s;
-    // Every revision has an event, except those that a restore has skipped.
+    // Every revision has an event, except those that a restore or a raise has skipped.
     const bool is_expected =
-        comparing_ ? number <= revision_ : number == revision_ || number == revision_ + 1;
+        comparing_ ? number <= revision_ : number == revision_ || FollowsRevision(event, revision_);
     if (!is_expected) return Diverge(revision_);
     open_.number = number;
   }

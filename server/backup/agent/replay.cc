@@ -250,9 +250,12 @@ absl::Status Replay::ApplyEvents(const Name& name, const Segment& segment, int64
   std::string revision_key;
   const auto take = [&](const mvccpb::Event& event) {
     const int64_t main = event.kv().mod_revision();
-    if (main > revision) return absl::OkStatus();
-    // Every revision has an event.
-    if (main != at.main && main != at.main + 1) return wrong_revisions();
+    const bool follows = FollowsRevision(event, at.main);
+    if (main > revision) {
+      if (follows) at.main = last;  // a raise may have skipped the target
+      return absl::OkStatus();
+    }
+    if (main != at.main && !follows) return wrong_revisions();
     at = {.main = main, .sub = main == at.main ? at.sub + 1 : 0};
     digests[main] = ExtendDigest(digests[main], event);
     if (main <= applied) return absl::OkStatus();

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "kvstore/backup/etcd_buckets.h"
+#include "kvstore/proto/raise_marker.h"
 #include "server/backup/agent/object_store.h"
 #include "server/backup/agent/source.h"
 
@@ -70,6 +71,14 @@ struct ModelCluster {
       event.mutable_kv()->set_mod_revision(revision());
       event.mutable_kv()->set_lease(value.empty() ? 0 : lease);
     }
+  }
+
+  // Raises the revision to `target`, as a server does.
+  void Raise(int64_t target) {
+    const std::string previous = std::to_string(revision());
+    history.resize(target - 1);
+    Write({{kv::kRaiseMarkerKey, previous}});
+    Write({{kv::kRaiseMarkerKey, ""}});
   }
 
   // Adds a user. Names must ascend.
