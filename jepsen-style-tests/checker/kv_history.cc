@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "jepsen-style-tests/checker/report_draft.h"
+#include "kvstore/proto/raise_marker.h"
 
 namespace conclave::checker {
 namespace {
@@ -96,13 +97,22 @@ int64_t EventLog::applied_ns(int64_t revision) const {
   return found == nullptr ? kNeverReturned : found->applied_ns;
 }
 
+std::optional<int64_t> EventLog::RaisedFrom(int64_t revision) const {
+  const std::vector<KvEvent>& events = At(revision);
+  if (events.size() != 1) return std::nullopt;
+  return kv::RevisionBeforeRaise(events[0].key, events[0].value);
+}
+
 Report EventLog::Check(uint64_t revisions_min) const {
   ReportDraft report("event-log", "revisions");
   if (!divergence_.empty()) report.Fail("diverged-events", divergence_);
   for (int64_t revision = first_revision(); revision <= last_revision(); ++revision) {
     if (!At(revision).empty()) continue;
+    const int64_t missing = revision;
+    while (revision < last_revision() && At(revision).empty()) ++revision;
+    if (RaisedFrom(revision) == missing - 1) continue;
     report.Fail("missing-revision", fmt::format("revision {} has no events, the newest is {}",
-                                                revision, last_revision()));
+                                                missing, last_revision()));
   }
   const uint64_t count = revisions_.size();
   if (count < revisions_min) report.Invalidate(fmt::format("only {} revisions", count));

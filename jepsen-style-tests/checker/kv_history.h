@@ -9,6 +9,7 @@
 
 #include <cstdint>
 #include <limits>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <variant>
@@ -57,10 +58,13 @@ class EventLog {
   const std::vector<KvEvent>& At(int64_t revision) const;
   // The earliest of the times given for the revision; kNeverReturned if it was never added.
   int64_t applied_ns(int64_t revision) const;
+  // Returns the revision before a raise if `revision` puts that raise's marker.
+  std::optional<int64_t> RaisedFrom(int64_t revision) const;
 
   // Is the log itself sound? Anomalies:
   //   diverged-events    two members applied different events at one revision
-  //   missing-revision   nobody applied a revision below the newest, or one without events
+  //   missing-revision   nobody applied a revision below the newest, or one without events, and
+  //                      no raise has skipped it
   // Invalid if it holds fewer than `revisions_min` revisions. Checked by CheckRevisions, too.
   Report Check(uint64_t revisions_min = 1) const;
 

@@ -296,6 +296,7 @@ class RevisionOracle {
   void CheckUnexplained() {
     std::vector<int64_t> open;
     for (int64_t revision = log_.first_revision(); revision <= log_.last_revision(); ++revision) {
+      if (log_.At(revision).empty()) continue;  // a raise has skipped it
       if (claims_.contains(revision) || options_.internal_revisions.contains(revision)) continue;
       const bool known_lease_delete = options_.lease_deletes.has_value() && IsLeaseDelete(revision);
       if (!known_lease_delete) open.push_back(revision);

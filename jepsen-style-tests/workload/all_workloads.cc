@@ -35,6 +35,7 @@ std::span<const WorkloadEntry> AllWorkloads() {
       {.name = "lock-service", .drawn_apart = true, .make = MakeLockService},
       {.name = "membership", .needs_company = true, .make = MakeMembership},
       {.name = "permissions", .drawn_apart = true, .make = MakePermissions},
+      {.name = "raise", .on_request = true, .make = MakeRaise},
       {.name = "reader", .needs_company = true, .make = MakeReader},
       {.name = "register", .make = InWorld<MakeRegister>},
       {.name = "soup", .make = MakeSoup},
@@ -52,7 +53,7 @@ std::vector<std::unique_ptr<Workload>> DrawWorkloads(World* world, History* hist
   while (alone) {
     drawn.clear();
     for (const WorkloadEntry& entry : AllWorkloads()) {
-      if (entry.drawn_apart) continue;
+      if (entry.drawn_apart || entry.on_request) continue;
       const Random stream = random.Stream(entry.name);
       if (!random.OneIn(entry.needs_company ? 2 : 3)) continue;
       drawn.push_back(entry.make(world, history, stream));

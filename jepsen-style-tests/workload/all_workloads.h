@@ -36,6 +36,7 @@ std::unique_ptr<Workload> MakeLeaseUnderLeaders(World* world, History* history, 
 std::unique_ptr<Workload> MakeLockService(World* world, History* history, Random random);
 std::unique_ptr<Workload> MakeMembership(World* world, History* history, Random random);
 std::unique_ptr<Workload> MakePermissions(World* world, History* history, Random random);
+std::unique_ptr<Workload> MakeRaise(World* world, History* history, Random random);
 std::unique_ptr<Workload> MakeReader(World* world, History* history, Random random);
 std::unique_ptr<Workload> MakeSoup(World* world, History* history, Random random);
 // Switches on the members' listeners, and returns the workload of zookeeper/zookeeper.h.
@@ -53,6 +54,8 @@ struct WorkloadEntry {
   bool needs_company = false;
   // It came later, and is drawn so that the others of a seed stay what they were.
   bool drawn_apart = false;
+  // It runs only with --workload, because it would change the runs of the stored seeds.
+  bool on_request = false;
   std::unique_ptr<Workload> (*make)(World* world, History* history, Random random);
 };
 

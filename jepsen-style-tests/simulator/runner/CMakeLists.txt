@@ -16,6 +16,10 @@ set(kill_mutants ${simulate} --mutants --kills 1 --killing-seeds "${CMAKE_CURREN
 conclave_add_test(sim_fixed LABELS sim main load covered COMMAND ${simulate} --seeds 100)
 conclave_add_test(sim_healthy LABELS sim load covered COMMAND ${simulate} --workload healthy --seeds 40)
 conclave_add_test(sim_healthy_fresh LABELS sim load full COMMAND ${simulate} --workload healthy --fresh --seeds 500)
+# No seed draws the workload `raise`.
+set(raise --workload raise --workload backup --workload compaction --workload lock --workload watch --workload zookeeper)
+conclave_add_test(sim_raise LABELS sim load covered COMMAND ${simulate} ${raise} --seeds 10)
+conclave_add_test(sim_raise_fresh LABELS sim load full COMMAND ${simulate} ${raise} --fresh --seeds 200)
 conclave_add_test(sim_same_trace LABELS sim load full COMMAND ${simulate} --seeds 50 --twice)
 # A simulator that finds nothing would pass all the others. These bugs are of the log, of value files, of the core, of reads and of
 # watches; the last five need what few runs have: a conflict under a snapshot, damage, two changes of membership at once, replicas.
@@ -26,6 +30,7 @@ conclave_add_test(sim_canary LABELS sim load covered COMMAND ${kill_mutants} --s
   --mutant reset-keeps-conflict --mutant damaged-records-skipped --mutant second-change-early
   --mutant replica-skips-read-index --mutant replica-raises-no-space --mutant minority-raises-no-space
   --mutant stall-of-all-disks-deposes --mutant stall-of-all-disks-exits --mutant takeover-without-trial --mutant large-message-is-silence
-  --mutant bad-links-endured --mutant early-campaign-deposes --mutant busy-leader-replaced --mutant hung-disk-endured)
+  --mutant bad-links-endured --mutant early-campaign-deposes --mutant busy-leader-replaced --mutant hung-disk-endured
+  --mutant raise-falls-short --mutant overtaken-raise-applied)
 conclave_add_test(sim_fresh LABELS sim load full slow COMMAND ${simulate} --fresh --seeds 3000)
 conclave_add_test(sim_mutants LABELS sim load full slow COMMAND ${kill_mutants})

@@ -153,9 +153,9 @@ RunResult RunForActiveMutant(uint64_t seed) {
   RunOptions options;
 #if CONCLAVE_SIMULATION
   for (const SeededBugEntry& bug : SeededBugs()) {
-    if (IsSeeded(bug.bug) && bug.checker.starts_with("restraint: ")) {
-      options.workloads = {kHealthyWorkload};
-    }
+    if (!IsSeeded(bug.bug)) continue;
+    if (bug.checker.starts_with("restraint: ")) options.workloads = {kHealthyWorkload};
+    if (bug.checker.starts_with("raise-rules: ")) options.workloads = {"raise"};
   }
 #endif
   return RunSeed(seed, options);
