@@ -18,7 +18,7 @@ conclave_library(conclave_ctl_common
   DEPS conclave_base conclave_client_headers conclave_client_protos conclave_client_tls_context CLI11::CLI11 absl::status absl::strings fmt::fmt
   OWN conclave_config_text nlohmann_json::nlohmann_json yaml-cpp OpenSSL::SSL OpenSSL::Crypto ZLIB::ZLIB)
 
-conclave_client_proto_library(conclave_ctl_protos diagnosis member_status rollout roster usage)
+conclave_client_proto_library(conclave_ctl_protos diagnosis member_status revision rollout roster usage)
 
 conclave_library(conclave_ctl
   SOURCES
@@ -41,8 +41,8 @@ conclave_library(conclave_ctl
     check/load.cc check/resident_memory.cc doctor/doctor_command.cc doctor/local_checks.cc doctor/observe.cc doctor/report.cc
     doctor/report_output.cc status/local_diagnosis.cc
     doctor/usage_command.cc help/help.cc help/topics.cc migrate/change_feed.cc migrate/copied_users.cc migrate/guarded_destination.cc
-    migrate/lease_copies.cc migrate/migration.cc migrate/migration_report.cc mirror/batched_writer.cc mirror/destination.cc
-    mirror/key_restorer.cc undelete_command.cc
+    migrate/lease_copies.cc migrate/migration.cc migrate/migration_report.cc migrate/revision_lead.cc mirror/batched_writer.cc mirror/destination.cc
+    mirror/key_restorer.cc raise_revision.cc undelete_command.cc
     mirror/patience.cc mirror/same_cluster.cc mirror/tree_keys.cc roster/removal_plan.cc roster/resize_command.cc roster/roster_commands.cc
     status/status_command.cc status/summary.cc status/summary_output.cc top/cluster_view.cc top/members.cc top/metrics_page.cc
   APART

@@ -22,6 +22,8 @@ class Migrate : public Command {
     flags.Text("--from-password", source_.password, "the password of that user");
     flags.Switch("--until-switched", until_switched_, "exit once clients use the destination");
     flags.Switch("--no-users", no_users_, "do not copy users and roles");
+    flags.Switch("--no-raise-revision", no_raise_revision_,
+                 "do not raise the revision, so fencing tokens can fall");
     flags.Switch("--replace", replace_,
                  "accept a destination that has other keys, and delete them");
     flags.Switch("--keep-lease-expiry", keep_lease_expiry_,
@@ -45,6 +47,7 @@ class Migrate : public Command {
                      {.source = source_.endpoints,
                       .destination = tool.options().endpoints,
                       .users = !no_users_,
+                      .raise_revision = !no_raise_revision_,
                       .until_switched = until_switched_,
                       .replace = replace_,
                       .keep_lease_expiry = keep_lease_expiry_,
@@ -57,6 +60,7 @@ class Migrate : public Command {
   GlobalOptions source_;
   bool until_switched_ = false;
   bool no_users_ = false;
+  bool no_raise_revision_ = false;
   bool replace_ = false;
   bool keep_lease_expiry_ = false;
 };

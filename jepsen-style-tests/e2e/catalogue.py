@@ -132,6 +132,7 @@ for topic, tools in {"run": "", "wait": "", "token": "", "terminal": "etcd proto
 add("ctl_doctor", "e2e", "e2e.client.ctl.doctor_test", f"{CTL} conclave-links libconclave_faults.so", "etcd openssl")
 add("ctl_failover", "e2e", "e2e.client.ctl.failover_test", CTL, "flock")
 add("ctl_namespace", "e2e", "e2e.client.ctl.namespace_test", f"{CTL} conclave-backup")
+add("ctl_raise_revision", "e2e", "e2e.client.ctl.raise_revision_test", f"{CTL} conclave-backup conclave-snapshot", "etcd protoc")
 add("ctl_reconnect", "e2e", "e2e.client.ctl.reconnect_test", f"{CTL} conclave-backup conclave-bench")
 add("ctl_undelete", "e2e", "e2e.client.ctl.undelete_test", CTL, "protoc")
 add("ctl_usage", "e2e", "e2e.client.ctl.usage_test", CTL)
@@ -302,6 +303,7 @@ add("released_mixed", "e2e slow full load", "e2e.compat.released.mixed", "concla
 for release in ("437198c", "0a9ce963", "49524694"):
     add_variant(f"released_mixed_{release}", "e2e slow full load", "released_mixed", arguments=f"--previous {release}")
 add("rollout_upgrade", "e2e slow full load", "e2e.compat.released.rollout_upgrade", CTL, OLD_SERVER)
+add("raise_upgrade", "e2e slow full load", "e2e.compat.released.raise_upgrade", CTL, OLD_SERVER)
 add("response_memory", "e2e full load", "e2e.api.response_memory_test", SERVER, "protoc")
 add("zookeeper_upgrade", "e2e slow full load", "e2e.compat.released.zookeeper_upgrade", SERVER, OLD_SERVER)
 add("zookeeper_silent_client", "e2e slow full load", "e2e.compat.released.zookeeper_silent_client", SERVER, OLD_SERVER)

@@ -14,6 +14,7 @@
 #include "client/ctl/mirror/tree_keys.h"
 #include "conclave/client.h"
 #include "conclave/watch.h"
+#include "kvstore/proto/raise_marker.h"
 
 namespace conclave::ctl {
 
@@ -22,9 +23,10 @@ inline constexpr char kMarkerKey[] = "conclave/migration";
 // Lists the users and roles that were copied, until the migration ends.
 inline constexpr char kCopiedNamesKey[] = "conclave/migration/users";
 
-// Returns true for the keys in which migrate keeps its own state. They are never copied.
+// Returns true for the keys in which migrate keeps its own state, and for the marker of its
+// raises. They are never copied.
 inline bool IsMigrationKey(const std::string& key) {
-  return key == kMarkerKey || key == kCopiedNamesKey;
+  return key == kMarkerKey || key == kCopiedNamesKey || key == kv::kRaiseMarkerKey;
 }
 
 // Thrown: clients use the destination.
@@ -63,6 +65,8 @@ class GuardedDestination : public BatchedWriter {
   }
 
   const Client& client() const { return client_; }
+  // Returns the destination's newest revision that this process has seen.
+  std::int64_t revision() const { return revision_; }
 
  private:
   void Commit(const std::vector<Write>& writes) override;

@@ -59,6 +59,7 @@ Migration::Migration(Client source, Client destination, MigrationPlan plan, Inte
       destination_(std::move(destination), check_),
       leases_(quick_source_, &destination_, plan_.keep_lease_expiry, check_),
       users_(source_, &destination_, plan_.destination_user, check_),
+      lead_(destination_.client(), plan_.raise_revision),
       report_(plan_.destination, plan_.until_switched) {}
 
 int Migration::Run() {
@@ -125,6 +126,7 @@ void Migration::CopyKeys() {
       leases_.Begin();
     }
     newest_ = std::max(newest_, revision);
+    lead_.Keep(newest_);
     keys_of_ = keys_ + page->count();
     CopyPage(*std::move(page), there);
     TakeChanges();
@@ -203,6 +205,7 @@ void Migration::ForgetPages() {
 }
 
 void Migration::Apply(wire::WatchResponse changes) {
+  lead_.Keep(changes.header().revision());
   std::vector<std::int64_t> leases;
   for (const wire::Event& event : changes.events()) {
     const wire::KeyValue& pair = event.kv();
@@ -264,6 +267,7 @@ void Migration::Tick() {
     leases_.RevokeGone(copied_, newest_);
     leases_.Update();
   }
+  lead_.Keep(newest_);
   destination_.LookForOthers();
   CheckEndedLeases();
   next_tick_ = std::chrono::steady_clock::now() + milliseconds(500);
@@ -320,6 +324,7 @@ int Migration::Finish() {
     if (plan_.users) users_.Copy();
     CountKeys();
   }
+  lead_.Keep(std::max(newest_, copied_), /*last_chance=*/true);
   destination_.End();
   PrintResult(State(), newest);
   return kDone;
@@ -334,7 +339,7 @@ void Migration::CountKeys() {
     all.set_range_end(kNoLimit);
     all.set_count_only(true);
     all.set_revision(revision);
-    for (const char* const key : {kMarkerKey, kCopiedNamesKey}) {
+    for (const char* const key : {kMarkerKey, kCopiedNamesKey, kv::kRaiseMarkerKey}) {
       wire::RangeRequest& own = *request.add_success()->mutable_request_range();
       own.set_key(key);
       own.set_count_only(true);
@@ -367,6 +372,7 @@ void Migration::CountKeys() {
 
 void Migration::PrintResult(const MigrationState& state, std::optional<std::int64_t> newest) const {
   MigrationReport::PrintCopied(state, plan_.users ? &users_.copied() : nullptr);
+  lead_.PrintResult(std::max(newest_, copied_), destination_.revision());
   if (destination_.leaves_out_tree()) {
     Print("Keys that begin with \"zk.\" or \"zk/\" and ZooKeeper sessions were left out.\n");
   }
@@ -402,6 +408,7 @@ int Migration::EndSwitched(const Switched& switched) {
   }
   const bool clean = destination_.empty();
   const std::optional<std::int64_t> newest = AskNewest(source_);
+  lead_.Keep(std::max(newest_, copied_), /*last_chance=*/true);
   destination_.End();
   Print(fmt::format("Clients use the destination: {}.\n", switched.how));
   if (newest && plan_.users) CopyUsersAfterSwitch();

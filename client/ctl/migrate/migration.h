@@ -20,6 +20,7 @@
 #include "client/ctl/migrate/interrupts.h"
 #include "client/ctl/migrate/lease_copies.h"
 #include "client/ctl/migrate/migration_report.h"
+#include "client/ctl/migrate/revision_lead.h"
 #include "conclave/client.h"
 
 namespace conclave::ctl {
@@ -28,6 +29,7 @@ struct MigrationPlan {
   std::string source;              // its endpoints, to recognise an unfinished copy
   std::string destination;         // its endpoints, for advice
   bool users = true;               // copy them and their roles
+  bool raise_revision = true;      // the destination's, above the source's
   bool until_switched = false;     // end by itself once clients use the destination
   bool replace = false;            // whatever the destination holds
   bool keep_lease_expiry = false;  // rather than the TTL
@@ -91,6 +93,7 @@ class Migration {
   GuardedDestination destination_;
   LeaseCopies leases_;
   UserCopier users_;
+  RevisionLead lead_;
   MigrationReport report_;
   std::unique_ptr<ChangeFeed> feed_;
   std::vector<std::int64_t> ended_leases_;

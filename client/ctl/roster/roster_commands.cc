@@ -13,6 +13,7 @@
 
 #include "client/ctl/go_text.h"
 #include "client/ctl/local_call.h"
+#include "client/ctl/raise_revision.h"
 #include "client/ctl/roster/removal_plan.h"
 #include "client/ctl/terminal_text.h"
 #include "client/proto/member_status.pb.h"
@@ -174,7 +175,9 @@ class RosterStatusCommand : public Command {
 std::vector<CommandEntry> RosterCommands() {
   return {{"cluster status", "", "Lists voters, replicas, spares and waiting nodes",
            Make<RosterStatusCommand>},
-          {"cluster resize", "<size>", "Changes the number of voters", MakeResizeCommand}};
+          {"cluster resize", "<size>", "Changes the number of voters", MakeResizeCommand},
+          {"cluster raise-revision", "<revision>", "Raises the revision, and so the fencing tokens",
+           MakeRaiseRevisionCommand}};
 }
 
 }  // namespace conclave::ctl
