@@ -248,6 +248,8 @@ add_variant("chaos_security_static", "e2e full load", "chaos_security", environm
 # A busy machine turns a missed time limit into UNKNOWN, and some of these bugs show only as one.
 add("chaos_known_bugs", "e2e slow full alone", "e2e.tools.chaos.known_bugs.cases", CHAOS, "curl go javac mvn node npm patroni", skips=True)
 add("chaos_gallery", "e2e full load", "e2e.tools.chaos.aimed_gallery_test", f"{CHAOS} conclave-gallery")
+add("example_service", "e2e full load packaging", "e2e.client.example_service_test", f"{CHAOS} conclavectl", "cmake ninja g++ pkg-config clang-tidy-16 protoc",
+    io_threads=True)
 add("chaos_zookeeper_gallery", "e2e slow full load", "e2e.tools.chaos.gallery_test", f"{CHAOS} conclavectl")
 add_variant("chaos_zookeeper_gallery_production", "e2e slow full load", "chaos_zookeeper_gallery", arguments="--production")
 add_scenario("chaos_election", "full slow alone", "election", "conclavectl conclave-candidate", "cc")
