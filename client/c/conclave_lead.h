@@ -69,6 +69,7 @@ typedef struct conclave_lead_options {
 extern char** environ;
 #endif
 
+#define CVL_RECORDS_MAX 32
 #define CVL_WATCHDOG_MS_MAX INT64_C(1000000000000)
 
 // Weak, so that all source files of a program share it.
@@ -102,7 +103,10 @@ typedef struct conclave_lead {
   pthread_cond_t changed;
   pthread_mutex_t mutex;  // guards the fields below
   bool requesting;
-  char members[8192];  // the latest `members` line, for the next child
+  char members[8192];                          // the latest `members` line, for the next child
+  char* forks_flag;                            // the value of CONCLAVE_EARLIER_FORKS in `env`
+  int records[CVL_RECORDS_MAX], record_count;  // those that forks of earlier terms may map
+  bool lost_count;                             // a record is missing from that list
   cvl_term term;
 } conclave_lead;
 
@@ -207,6 +211,31 @@ static inline void cvl_send(conclave_lead* lead, const char* line) {
   eventfd_write(lead->wake, 1);
 }
 
+// Returns true while a process that was forked in an earlier term lives. It may do a later term's
+// work, but does not map its record. The kernel grants a read lease only on a file without writers.
+static inline bool cvl_has_earlier_forks(conclave_lead* lead) {
+  const int set_lease = 1024;  // F_SETLEASE, which needs _GNU_SOURCE
+  for (int i = lead->record_count - 1; i >= 0; --i) {
+    if (fcntl(lead->records[i], set_lease, F_RDLCK) != 0 && errno == EAGAIN) continue;
+    fcntl(lead->records[i], set_lease, F_UNLCK);
+    close(lead->records[i]);
+    lead->records[i] = lead->records[--lead->record_count];
+  }
+  return lead->record_count > 0 || lead->lost_count;
+}
+
+static inline void cvl_map(conclave_lead* lead, const char* path) {
+  const bool has_earlier_forks = cvl_has_earlier_forks(lead);
+  const int file = open(path, O_RDWR | O_CLOEXEC);
+  if (file < 0) return;
+  lead->term.record = mmap(CVL_NULL, 1, PROT_NONE, MAP_SHARED, file, 0);
+  close(file);
+  const int reader = lead->record_count < CVL_RECORDS_MAX ? open(path, O_RDONLY | O_CLOEXEC) : -1;
+  if (reader >= 0) lead->records[lead->record_count++] = reader;
+  if (reader < 0) lead->lost_count = true;
+  if (lead->term.record != MAP_FAILED && !has_earlier_forks) cvl_send(lead, "mapped\n");
+}
+
 static inline void cvl_handle(conclave_lead* lead, char* line) {
   cvl_term* term = &lead->term;
   const bool answers = strncmp(line, "ok ", 3) == 0 || strncmp(line, "failed ", 7) == 0;
@@ -221,9 +250,7 @@ static inline void cvl_handle(conclave_lead* lead, char* line) {
     term->version = strcmp(kind, "ready") == 0 ? cvl_number(&line) : -1;
     if (term->version < 1 || term->version > 3) cvl_abort(term, "expected protocol version 1 to 3");
   } else if (strcmp(kind, "record") == 0) {
-    const int file = open(cvl_text(&line), O_RDWR | O_CLOEXEC);
-    term->record = mmap(CVL_NULL, 1, PROT_NONE, MAP_SHARED, file, 0);
-    if (file >= 0 && close(file) == 0 && term->record != MAP_FAILED) cvl_send(lead, "mapped\n");
+    cvl_map(lead, cvl_text(&line));
   } else if (strcmp(kind, "ping") == 0 && !cvl_expiring(term)) {
     cvl_send(lead, cvl_cancelled(lead) && term->version >= 2 ? "finishing\n" : "pong\n");
   } else if (strcmp(kind, "leading") == 0 && !cvl_expiring(term)) {
@@ -310,6 +337,7 @@ static inline void cvl_clear(cvl_term* term) {
 static inline int cvl_start(conclave_lead* lead) {
   cvl_term* term = &lead->term;
   cvl_clear(term);
+  *lead->forks_flag = cvl_has_earlier_forks(lead) ? '1' : '0';
   cvl_send(lead, lead->members);
   term->watchdog_ms = lead->watchdog_ms;
   term->watchdog_due = lead->watchdog_ms > 0;  // the child arms it at the election
@@ -395,8 +423,10 @@ static inline bool cvl_configure(conclave_lead* lead, const char* name,
   size_t given = 0, inherited = 0;
   while (options->env && options->env[given]) ++given;
   while (environ && environ[inherited]) ++inherited;
-  list = lead->env = CVL_CAST(char**, calloc(given + inherited + 5, sizeof(char*)));
-  ok = ok && list && cvl_add(list, "ETCDCTL_USER=", options->user);
+  list = lead->env = CVL_CAST(char**, calloc(given + inherited + 6, sizeof(char*)));
+  ok = ok && list && cvl_add(list, "CONCLAVE_EARLIER_FORKS=", "0");
+  if (ok) lead->forks_flag = strchr(list[0], '=') + 1;
+  ok = ok && cvl_add(list, "ETCDCTL_USER=", options->user);
   ok = ok && cvl_add(list, "CONCLAVE_ELECTION_PROTOCOL=", "3");
   ok = ok && cvl_add(list, "ETCDCTL_PASSWORD=", options->password);
   ok = ok && cvl_add(list, "ETCDCTL_AUTH_JWT_TOKEN=", options->user ? "" : CVL_NULL);
@@ -486,6 +516,7 @@ static inline void conclave_lead_free(conclave_lead* lead) {
   for (char** each = lead->argv; *each; ++each) free(*each);
   for (char** each = lead->env; each && *each; ++each) free(*each);
   free(lead->env);
+  while (lead->record_count > 0) close(lead->records[--lead->record_count]);
   if (lead->wake >= 0) close(lead->wake);
   pthread_cond_destroy(&lead->changed);
   pthread_mutex_destroy(&lead->mutex);

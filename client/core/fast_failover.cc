@@ -23,7 +23,6 @@
 namespace conclave::core {
 namespace {
 
-constexpr Duration kReadyProbeEvery = Seconds(2);
 constexpr timeval kWatcherStartsWithin{.tv_sec = 60, .tv_usec = 0};
 
 std::string SettingOf(std::string name, std::string_view value) {
@@ -87,14 +86,14 @@ bool AwaitWatcher(int socket, pid_t launcher) {
   return ready;
 }
 
-Co<void> ProbeForever(Core& core) {
+Co<void> ProbeForever(Core& core, Duration every) {
   while (true) {
     // Every user may call this, it needs a valid token and a leader, and no rate limit applies.
     CallSpec spec{.method = "/etcdserverpb.Lease/LeaseTimeToLive", .message = {}};
     Co<absl::StatusOr<Reply>> call = core.calls().Call(std::move(spec));
     const absl::StatusOr<Reply> reply = co_await call;
     // Repeating a wrong password quickly would only load the server.
-    co_await core.Sleep(absl::IsInvalidArgument(reply.status()) ? Seconds(60) : kReadyProbeEvery);
+    co_await core.Sleep(absl::IsInvalidArgument(reply.status()) ? Seconds(60) : every);
   }
 }
 
@@ -106,10 +105,10 @@ absl::StatusOr<ScopedFd> OpenProcess(pid_t pid) {
   return absl::ErrnoToStatus(errno, "cannot watch the process for fast failover: pidfd_open");
 }
 
-void KeepReady(const Client& client) {
+void KeepReady(const Client& client, std::chrono::seconds probe_every) {
   Core* const core = client.runtime()->core().get();
-  core->Post([core] {
-    if (!core->closing()) core->Start(ProbeForever(*core));
+  core->Post([core, probe_every] {
+    if (!core->closing()) core->Start(ProbeForever(*core, probe_every));
   });
 }
 

@@ -73,6 +73,6 @@ absl::StatusOr<ScopedFd> OpenProcess(pid_t pid);
 
 // Keeps the client connected and its auth token valid from now on. A TLS handshake and a password
 // check would take many times as long as the failover itself.
-void KeepReady(const Client& client);
+void KeepReady(const Client& client, std::chrono::seconds probe_every = std::chrono::seconds(2));
 
 }  // namespace conclave::core

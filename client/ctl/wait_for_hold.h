@@ -16,7 +16,8 @@
 namespace conclave::ctl {
 
 // Prints the cause on the standard error whenever the cluster becomes unreachable, until the result
-// is destroyed, and names a foreign key that blocks. It is for commands that wait for `name` without a HoldWaiter.
+// is destroyed, and names a foreign key that blocks. It is for commands that wait for `name`
+// without a HoldWaiter.
 [[nodiscard]] ConnectionObserver ReportOutages(const Client& client, const std::string& name);
 
 class HoldWaiter {

@@ -1,5 +1,6 @@
 #include "conclave/election.h"
 
+#include <algorithm>
 #include <atomic>
 #include <functional>
 #include <memory>
@@ -8,6 +9,7 @@
 #include <utility>
 
 #include "client/core/feed.h"
+#include "client/core/key_calls.h"
 #include "client/core/patience.h"
 #include "client/core/runtime.h"
 #include "client/recipes/make_hold.h"
@@ -23,10 +25,33 @@ namespace {
 
 // Before a process stands again that has given up the leadership unasked.
 constexpr Duration kPause = Seconds(1);
+constexpr int kDoublingsMax = 10;
 
 Co<absl::Status> Pause(Core& core) {
   co_await core.Sleep(kPause);
   co_return absl::OkStatus();
+}
+
+// Records that the user is ready for a leadership.
+struct Readiness {
+  explicit Readiness(Executor* lane) : signal(lane) {}
+
+  void Set() {
+    is_set = true;
+    signal.Set();
+  }
+
+  bool is_set = false;
+  core::Signal signal;
+};
+
+// Returns true if the store confirms that the election has more than one candidate.
+Co<bool> HasOtherCandidate(Core& core, std::string name) {
+  const ListOptions first{.limit = 1};
+  Co<absl::StatusOr<Listing>> list =
+      core::List(core, Keys::Prefix(name + "/"), first, core::kSilence);
+  const absl::StatusOr<Listing> queue = co_await list;
+  co_return queue.ok() && queue->count > 1;
 }
 
 // Campaigns until this process is elected and ready to take the result. `user` is the operation of
@@ -35,23 +60,32 @@ Co<absl::StatusOr<std::shared_ptr<core::Holding>>> WinElection(Core& core, core:
                                                                core::SessionChoice session,
                                                                TermOptions term,
                                                                internal::PendingBase::Impl* user) {
-  while (true) {
+  // The limit doubles after each miss, so that a slow service leads in the end.
+  for (int misses = 0;; ++misses) {
     Co<absl::StatusOr<std::shared_ptr<core::Holding>>> turn = WaitForTurn(core, rules, session);
     absl::StatusOr<std::shared_ptr<core::Holding>> elected = co_await turn;
     if (!elected.ok()) co_return elected;
     core::Holding& holding = **elected;
     holding.SetGrace(core::Bounded(term.grace));
     if (term.watchdog.count() != 0) holding.ResetWatchdog(core::Bounded(term.watchdog));
-    const auto ready = std::make_shared<core::Signal>(&core.lane());
+    const auto ready = std::make_shared<Readiness>(&core.lane());
     if (user == nullptr || user->Offer([ready] { ready->Set(); })) co_return elected;
-    co_await ready->Wait(holding.ttl() / 2);
+    const Duration limit = std::min<Duration>(holding.ttl(), std::chrono::days(30)) / 2 *
+                           (1 << std::min(misses, kDoublingsMax));
+    for (bool gives_way = false; !gives_way && !ready->is_set;) {
+      co_await ready->signal.Wait(limit);
+      if (ready->is_set) break;
+      Co<bool> ask = HasOtherCandidate(core, rules.name);
+      const bool is_contested = co_await ask;
+      gives_way = is_contested || holding.ShouldStop();
+    }
     if (!user->Withdraw()) co_return elected;
     // No code has seen this leadership, so it can end at once.
     Co<absl::Status> release =
-        holding.Release(core::kFarewell, "the service did not take it within half the TTL");
+        holding.Release(core::kFarewell, "the service did not take it in time");
     static_cast<void>(co_await release);
     elected = nullptr;
-    co_await ready->Wait();
+    while (!ready->is_set) co_await ready->signal.Wait();
   }
 }
 

@@ -15,8 +15,8 @@ namespace conclave::core {
 // Returns the key whose deletion asks the holder of `key` to stop.
 inline std::string StepDownKey(const std::string& key) { return key + "/step-down"; }
 
-// Returns the key that is deleted together with that one, to skip the grace period. A holder watches
-// the range from its own key to StepDownKey, which includes this one.
+// Returns the key that is deleted together with that one, to skip the grace period. A holder
+// watches the range from its own key to StepDownKey, which includes this one.
 inline std::string ForceKey(const std::string& key) { return StepDownKey(key + "/force"); }
 
 // Returns true if a key under NAME/ is a candidate's, and not of a longer name or a reservation.

@@ -57,12 +57,25 @@ TEST_F(WaitingTest, APollFindsTheElectionThatHasHappenedMeanwhile) {
   EXPECT_TRUE(campaign.Wait().value().Holds());
 }
 
-TEST_F(WaitingTest, ALateWaitGetsANewLeadershipInsteadOfTheOneThatWasGivenUp) {
+TEST_F(WaitingTest, TheOnlyCandidateKeepsItsLeadershipHoweverLateItWaits) {
   Future<Hold> campaign = election_.Campaign();
   fake_.Advance(seconds(60));
-  EXPECT_FALSE(election_.Leader().Wait().value().has_value());
-  const Hold lead = campaign.Wait().value();
-  EXPECT_TRUE(client_.Check(lead.fence()).Wait().value());
+  const Candidate leader = election_.Leader().Wait().value().value();
+  EXPECT_EQ(campaign.Wait().value().fence(), leader.fence);
+}
+
+TEST_F(WaitingTest, ASlowCandidateGetsMoreTimeAfterEachMiss) {
+  const Client other = fake_.Connect();
+  Future<Hold> campaign = election_.Campaign();
+  int misses = 0;
+  for (; misses < 10; ++misses) {
+    fake_.Advance(seconds(1));
+    const Future<Hold> rival = Election(other, "jobs").Campaign();
+    fake_.Advance(seconds(14));
+    if (campaign.WaitFor(seconds(0))) break;
+  }
+  EXPECT_EQ(misses, 2) << "the limits are 5, 10 and 20 s";
+  EXPECT_TRUE(client_.Check(campaign.Wait().value().fence()).Wait().value());
 }
 
 }  // namespace

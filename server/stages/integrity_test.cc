@@ -172,7 +172,7 @@ TEST_F(IntegrityTest, AnAlarmRaisedByHandStopsTheWholeCluster) {
 }
 
 // A member that stays wrong.
-// The snapshot has 400 KB and moves at 80 KB/s. The entries that wait meanwhile exceed the base limit.
+// The snapshot has 400 KB and moves at 80 KB/s. The entries that wait exceed the base limit.
 class RepairUnderWritesTest : public IntegrityTest {
  protected:
   RepairUnderWritesTest() : IntegrityTest(3, Options()) {

@@ -44,6 +44,8 @@ constexpr int kProtocolMax = 3;
 constexpr milliseconds kRenewalMin{50};
 // The exit of a forked process causes no event here.
 constexpr milliseconds kLookForForksMax{50};
+// The renewals already test the connection, so a probe must only keep the auth token valid.
+constexpr std::chrono::seconds kReadyProbeEvery{10};
 constexpr milliseconds kFirstNoticeAfter{1000};
 constexpr milliseconds kNoticeEvery{5000};
 
@@ -58,6 +60,7 @@ pollfd EventOf(const std::optional<Pollable<T>>& operation) {
 struct ServiceSettings {
   int protocol = 1;
   milliseconds grace = Election::kDefaultGrace;
+  bool has_earlier_forks = false;  // processes that map no record of this term may do its work
 };
 
 class ServiceTerm {
@@ -228,8 +231,14 @@ class ServiceTerm {
     if (std::exchange(over_, true) || !granted()) return;
     hold_->RequestStop();
     milliseconds pause(1);
-    while (waits_for_forks && record_ && record_->IsMappedElsewhere()) {
+    bool warned = false;
+    while (waits_for_forks && (has_earlier_forks_ || (record_ && record_->IsMappedElsewhere()))) {
       if (!hold_->Holds()) return;
+      if (pause == kLookForForksMax && !std::exchange(warned, true)) {
+        Warn(
+            "the next leader waits for the TTL unless the processes that the service has forked "
+            "exit");
+      }
       std::this_thread::sleep_for(std::exchange(pause, std::min(2 * pause, kLookForForksMax)));
     }
     std::this_thread::sleep_for(delay_);
@@ -248,6 +257,7 @@ class ServiceTerm {
       if (granted()) hold_->shared()->RenewFor(RenewalWindow());
     } else if (line == "mapped" && record_) {
       record_->OnMapped();
+      has_earlier_forks_ = false;
     } else if (line == "unmapped") {
       unmapped_ = true;
     } else if (line == "crashed") {
@@ -301,6 +311,7 @@ class ServiceTerm {
   milliseconds next_look_ = BootMs() + kFirstNoticeAfter;
   milliseconds deadline_{0};  // the last one that was sent
   milliseconds watchdog_{0};
+  bool has_earlier_forks_ = settings_.has_earlier_forks;
   bool pinged_ = false;
   bool unmapped_ = false;    // the service no longer maps the record
   bool terminated_ = false;  // this process has received SIGTERM or SIGINT
@@ -328,6 +339,8 @@ class CandidateCommand : public Command {
     if (const char* const highest = std::getenv("CONCLAVE_ELECTION_PROTOCOL")) {
       settings.protocol = std::clamp(std::atoi(highest), 1, kProtocolMax);
     }
+    const char* const forks = std::getenv("CONCLAVE_EARLIER_FORKS");
+    settings.has_earlier_forks = forks != nullptr && std::string_view(forks) == "1";
     const Signals signals(settings.protocol < 2 ? Signals::Set::kInterrupts
                                                 : Signals::Set::kForwarded);
     channel.Send({"ready", std::to_string(settings.protocol)});
@@ -337,7 +350,7 @@ class CandidateCommand : public Command {
       lease_.Validate();
       RequirePassword(tool.options());
       const ScopedFd service = lease_.fast_failover() ? OpenService() : ScopedFd();
-      core::KeepReady(tool.client());
+      core::KeepReady(tool.client(), kReadyProbeEvery);
       const std::jthread sweeper = SweepRecords(tool.client(), Sweep::kPredecessors);
       return ServiceTerm(tool, signals, channel, words.All()[0], value_, lease_, service.get(),
                          settings)

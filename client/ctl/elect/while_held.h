@@ -24,8 +24,8 @@ struct HoldRules {
   std::chrono::milliseconds ttl;
   std::chrono::milliseconds crash_delay{0};  // between a failed command and the release
   HealthFlags health = {};
-  // How long the lease is renewed after SIGTERM or a step-down. With nullopt, only a step-down has a
-  // limit, which is the library's default.
+  // How long the lease is renewed after SIGTERM or a step-down. With nullopt, only a step-down has
+  // a limit, which is the library's default.
   std::optional<std::chrono::nanoseconds> grace = {};
 };
 

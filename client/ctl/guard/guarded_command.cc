@@ -143,10 +143,13 @@ class Supervisor {
     if (witness_) witness_->Poll(command_);
     for (; !held_back_.empty(); held_back_.pop_front()) {
       const auto [signal, time] = held_back_.front();
-      const bool delivered = witness_ && witness_->Take(signal, time);
-      if (witness_ && !delivered && now < time + SignalWitness::kWindow) return;
-      Send(ToGuardian{.kind = delivered ? ToGuardian::kDelivered : ToGuardian::kSignal,
-                      .signal = signal});
+      using Receivers = SignalWitness::Receivers;
+      const Receivers receivers = witness_ ? witness_->Take(signal, time, now) : Receivers::kNone;
+      if (witness_ && receivers == Receivers::kNone && now < time + SignalWitness::kWindow) return;
+      ToGuardian message{.kind = ToGuardian::kSignal, .signal = signal};
+      if (receivers == Receivers::kCommand) message.kind = ToGuardian::kSignalWorkers;
+      if (receivers == Receivers::kAll) message.kind = ToGuardian::kDelivered;
+      Send(message);
       command.on_signal(signal);
     }
   }

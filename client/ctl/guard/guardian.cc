@@ -152,6 +152,9 @@ class Guardian {
       case ToGuardian::kSignal:
         Forward(message.signal);
         break;
+      case ToGuardian::kSignalWorkers:
+        ForwardToWorkers(message.signal);
+        break;
       case ToGuardian::kDelivered:
         RecordSignal(message.signal);
         break;
@@ -166,6 +169,15 @@ class Guardian {
     const bool to_group = IsForGroup(signal) && !setup_.rules.signal_main_only;
     if (to_group) kill(0, signal);
     Deliver(signal, /*group_has_it=*/to_group);
+  }
+
+  void ForwardToWorkers(int signal) {
+    RecordSignal(signal);
+    if (!IsForGroup(signal) || setup_.rules.signal_main_only) return;
+    if (signal == SIGTERM) setup_.linger_ns = 0;
+    for (const Process& process : Remaining()) {
+      if (process.group == self_.group && process.pid != pid_) SendSignal(process, signal);
+    }
   }
 
   void RecordSignal(int signal) {

@@ -22,12 +22,13 @@ struct GuardianSetup {
 
 struct ToGuardian {
   enum Kind : std::int32_t {
-    kHeld,       // the hold lasts until `until`
-    kLost,       // it is gone, and somebody else may have it
-    kSignal,     // the tool got `signal`: it is for the command
-    kDelivered,  // the command has received `signal` directly
-    kContinue,   // the shell lets a stopped job go on
-    kStop,       // the command must end, but the hold still lasts, and may be renewed
+    kHeld,           // the hold lasts until `until`
+    kLost,           // it is gone, and somebody else may have it
+    kSignal,         // the tool got `signal`: it is for the command
+    kSignalWorkers,  // only the command's first process has received `signal` directly
+    kDelivered,      // all its processes have
+    kContinue,       // the shell lets a stopped job go on
+    kStop,           // the command must end, but the hold still lasts, and may be renewed
   };
   Kind kind = kHeld;
   std::int32_t signal = 0;

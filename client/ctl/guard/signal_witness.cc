@@ -34,7 +34,7 @@ void SignalWitness::Collect(IdleProcess& process) {
   std::uint64_t pending = 0;
   if (!(status >> std::hex >> pending) || pending == 0) return;
   for (int signal = 1; pending != 0; ++signal, pending >>= 1) {
-    if ((pending & 1) != 0) received_[signal] = BootTime();
+    if ((pending & 1) != 0) process.received[signal] = BootTime();
   }
   // A blocked signal stays pending, so the next one needs a new process.
   Restart(process);
@@ -57,9 +57,23 @@ void SignalWitness::Follow(pid_t command) {
   Restart(titled_);
 }
 
-bool SignalWitness::Take(int signal, std::chrono::nanoseconds time) {
-  const auto received = received_.extract(signal);
-  return !received.empty() && received.mapped() > time - kWindow;
+SignalWitness::Receivers SignalWitness::Take(int signal, std::chrono::nanoseconds time,
+                                             std::chrono::nanoseconds now) {
+  const auto has_received = [signal, time](const IdleProcess& process) {
+    const auto received = process.received.find(signal);
+    return received != process.received.end() && received->second > time - kWindow;
+  };
+  Receivers receivers = Receivers::kNone;
+  if (has_received(plain_)) {
+    receivers = Receivers::kAll;
+  } else if (now < time + kWindow) {
+    return Receivers::kNone;  // a service manager may not have reached `plain_` yet
+  } else if (has_received(titled_)) {
+    receivers = Receivers::kCommand;
+  }
+  plain_.received.erase(signal);
+  titled_.received.erase(signal);
+  return receivers;
 }
 
 void SignalWitness::Restart(IdleProcess& process) {

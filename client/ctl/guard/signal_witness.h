@@ -16,6 +16,8 @@ namespace conclave::ctl {
 
 class SignalWitness {
  public:
+  enum class Receivers { kNone, kCommand, kAll };
+
   // A service manager reaches all processes within this time.
   static constexpr std::chrono::milliseconds kWindow{100};
 
@@ -28,18 +30,19 @@ class SignalWitness {
   // Records the signals that have arrived. Call it several times a second.
   // `command` is the command's process, or -1 if that is not known yet.
   void Poll(pid_t command);
-  // Returns true once if the witness has received the signal around `time`, on CLOCK_BOOTTIME.
-  bool Take(int signal, std::chrono::nanoseconds time);
+  // Returns once which processes have received the signal around `time`, on CLOCK_BOOTTIME.
+  Receivers Take(int signal, std::chrono::nanoseconds time, std::chrono::nanoseconds now);
 
  private:
   struct IdleProcess {
     pid_t pid = -1;
     ScopedFd input;  // the process exits when this is closed
     std::string title;
+    std::map<int, std::chrono::nanoseconds> received;
   };
 
   // Records the process's pending signals, and restarts it if there are any.
-  void Collect(IdleProcess& process);
+  static void Collect(IdleProcess& process);
   // Restarts `titled_` if the command has changed its command line.
   void Follow(pid_t command);
   static void Restart(IdleProcess& process);
@@ -48,7 +51,6 @@ class SignalWitness {
   IdleProcess plain_;
   IdleProcess titled_;
   int title_changes_ = 0;
-  std::map<int, std::chrono::nanoseconds> received_;
 };
 
 }  // namespace conclave::ctl

@@ -22,15 +22,16 @@ public final class Leader implements AutoCloseable {
   private static volatile String members;
   private static volatile boolean shuttingDown;
 
-  private final Process child;
+  private final ProcessBuilder builder;
+  private Process child; // starts in campaign, so that a service that hangs before it is never elected
   // Writes in the background, because a paused child must not block the service.
   private final ExecutorService writer = Executors.newSingleThreadExecutor();
   private long token;
   private long stopAt = Long.MAX_VALUE;
   private boolean finishing; // the work must end, but the lease is still renewed
   private boolean stopping;
-  private boolean taken; // campaign has returned the token, so the lease may be renewed
-  private boolean pinged; // a ping waits for its answer
+  private boolean taken; // campaign has returned the token
+  private long watchdogMillis;
   private boolean completed;
   private MappedByteBuffer record; // shows other processes that the work may still run
   private String error = "conclavectl failed to start";
@@ -43,25 +44,24 @@ public final class Leader implements AutoCloseable {
     }
     String program = System.getenv().getOrDefault("CONCLAVECTL", "conclavectl");
     String pid = Long.toString(ProcessHandle.current().pid());
-    var builder = new ProcessBuilder(program, "candidate", "--fast-failover=" + fastFailover, "--pid", pid, "--", name);
+    builder = new ProcessBuilder(program, "candidate", "--fast-failover=" + fastFailover, "--pid", pid, "--", name);
     builder.environment().put("CONCLAVE_ELECTION_PROTOCOL", "3");
-    child = builder.redirectError(ProcessBuilder.Redirect.INHERIT).start();
-    if (members != null) send(members);
-    new Thread(this::read, "conclave").start();
+    builder.redirectError(ProcessBuilder.Redirect.INHERIT);
   }
 
   /** Blocks until this process leads, and returns the fencing token. Returns 0 if you must start over. */
   public synchronized long campaign() throws IOException, InterruptedException {
+    if (child == null) start();
     while (token == 0 && !shouldStop()) wait(250);
     if (error != null && !shuttingDown) throw new IOException(error);
     taken = !shouldStop();
-    answerPing();
     return taken ? token : 0;
   }
 
   /** Ends the term unless it is called again in time. Before campaign, it counts from the election on. */
-  public void resetWatchdog(long millis) {
-    send("watchdog " + millis);
+  public synchronized void resetWatchdog(long millis) {
+    watchdogMillis = millis;
+    if (child != null) send("watchdog " + millis);
   }
 
   /** Marks the work as ended in order. Without this call, as after an exception, close counts as a crash. */
@@ -118,6 +118,7 @@ public final class Leader implements AutoCloseable {
   public void close() {
     boolean crashed;
     synchronized (this) {
+      if (child == null) return;
       stop();
       crashed = taken && !completed;
     }
@@ -148,10 +149,11 @@ public final class Leader implements AutoCloseable {
     return null;
   }
 
-  private void answerPing() {
-    if (!pinged || stopping || (token != 0 && !taken)) return;
-    pinged = false;
-    send(shuttingDown ? "finishing" : "pong");
+  private void start() throws IOException {
+    child = builder.start();
+    if (members != null) send(members);
+    resetWatchdog(watchdogMillis);
+    new Thread(this::read, "conclave").start();
   }
 
   private synchronized void stop() {
@@ -184,7 +186,7 @@ public final class Leader implements AutoCloseable {
     switch (fields[0]) {
       case "ready" -> error = !fields[1].equals("1") ? null : "conclavectl must be 0.5.0 or later";
       case "error" -> error = decode(fields[1]);
-      case "ping" -> pinged = true;
+      case "ping" -> send(shuttingDown ? "finishing" : "pong");
       case "finish" -> finishing = true;
       case "record" -> writer.execute(() -> mapRecord(decode(fields[1])));
       case "ok", "failed" -> answer = fields;
@@ -196,7 +198,6 @@ public final class Leader implements AutoCloseable {
       default -> { }
     }
     stopping |= error != null;
-    answerPing();
     notifyAll();
   }
 

@@ -92,7 +92,8 @@ class Election {
   // InvalidArgument: the name is empty, or the session belongs to another client.
   //
   // An elected process must take the result within half the TTL: a thread waits for the Future, or
-  // the callback thread is free. Otherwise it gives way, and campaigns again once it is ready.
+  // the callback thread is free. Otherwise it gives way if another candidate waits. It campaigns
+  // again once it is ready, and then has twice the time.
   Future<Hold> Campaign() const;
   // Works as Campaign, with other time limits.
   Future<Hold> CampaignWith(TermOptions term) const;

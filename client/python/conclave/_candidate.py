@@ -14,14 +14,17 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from ._errors import Cancelled, Error, RequestError, Timeout
 from ._lead import AsyncLead, Lead
 from ._program import Leader, connection_settings, find_program, read_leader, start_error
-from ._term import LOG, MemberLine, Term, milliseconds
+from ._term import LOG, Forks, MemberLine, Term, milliseconds
 from ._waiting import Steps, Waiters, now, until
 
 RETRY_DELAY = 1.0
+FIRST_EXTRA_TIME = 10.0
 SHORTAGES = (errno.EAGAIN, errno.ENOMEM, errno.EMFILE, errno.ENFILE)
 
 # The latest `members` line for each way to address a cluster. It outlives a Candidate, because a loop may call `lead` for each term.
 _member_lines: dict[tuple[str | None, ...], MemberLine] = {}
+# The forked processes of each election's earlier terms, for the same reason.
+_forks: dict[str, Forks] = {}
 
 
 def lead(
@@ -75,7 +78,7 @@ def lead(
 
     def spawn(waiters: Waiters) -> Term:
         failover = ["--fast-failover", f"--pid={os.getpid()}"] if fast_failover else []
-        return Term([*start, *failover, "--", name], environment, waiters, members, watchdog)
+        return Term([*start, *failover, "--", name], environment, waiters, members, watchdog, _forks.setdefault(name, Forks()))
 
     connection = [start[0], *(flag for flag in start if flag.startswith(("--endpoints=", "--certs-dir=")))]
     return Candidate(
@@ -112,7 +115,14 @@ class Candidate:
     """
 
     def __init__(
-        self, name: str, spawn: Callable[[Waiters], Term], look_up: Callable[[], Leader | None], campaign_timeout: float, resign_timeout: float, grace: float, fast_failover: bool = False
+        self,
+        name: str,
+        spawn: Callable[[Waiters], Term],
+        look_up: Callable[[], Leader | None],
+        campaign_timeout: float,
+        resign_timeout: float,
+        grace: float,
+        fast_failover: bool = False,
     ) -> None:
         self._name = name
         self._spawn = spawn
@@ -232,6 +242,7 @@ class Candidate:
 
     def _campaign(self) -> Steps[Term]:
         limit, owner = now() + self._campaign_timeout, os.getpid()
+        take_within = 0.0
         while not self._cancelled and now() < limit and os.getpid() == owner:
             try:
                 term = self._term = self._spawn(self._waiters)
@@ -241,16 +252,21 @@ class Candidate:
                 LOG.warning("cannot campaign for %r yet: %s", self._name, error)
                 yield from self._pause(limit)
                 continue
-            term.start()
+            term.start(take_within)
             while not (term.token or term.should_stop() or self._cancelled) and now() < limit:
                 yield limit
             if term.version == b"1":
                 LOG.warning("conclavectl is older than 0.5.0, so %r has no grace period and no fast failover in containers", self._name)
+            if term.version == b"2":
+                LOG.warning("conclavectl is older than 0.6.0, so %r does not wait after an exception, for forks or in a step-down", self._name)
             if term.token and not term.should_stop() and not self._cancelled:
                 term.take()
                 return term
             if term.error and not self._cancelled:
                 raise Error(f"cannot campaign for {self._name!r}: {term.error}")
+            if term.token and term.is_expiring() and not self._cancelled:
+                take_within = max(2 * take_within, FIRST_EXTRA_TIME)  # so that a slow service leads in the end
+                LOG.warning("missed a term of %r, because the service was blocked or paused; it has %g s more for the next", self._name, take_within)
             # The loop repeats if the child was killed, or if this process was paused and missed its term.
             yield from term.resign(self._resign_timeout)
             yield from self._pause(limit)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import collections
 import contextlib
+import fcntl
 import itertools
 import logging
 import math
@@ -40,16 +41,46 @@ def _text(field: bytes) -> str:
     return unquote_to_bytes(field).decode(errors="surrogateescape")
 
 
+def _has_writer(descriptor: int) -> bool:
+    """The kernel grants a read lease only on a file without writers."""
+    try:
+        fcntl.fcntl(descriptor, fcntl.F_SETLEASE, fcntl.F_RDLCK)
+        fcntl.fcntl(descriptor, fcntl.F_SETLEASE, fcntl.F_UNLCK)
+    except OSError as error:
+        return isinstance(error, BlockingIOError)
+    return False
+
+
 class MemberLine:
     """Carries the `members` line from one child to the next."""
 
     latest = b""
 
 
+class Forks:
+    """Finds the processes that were forked in earlier terms. They may do a later term's work, but do not map its record."""
+
+    def __init__(self) -> None:
+        self._records: list[int] = []
+
+    def track(self, path: bytes) -> None:
+        """Remembers the lease record of a term. Raises OSError."""
+        self._records.append(os.open(path, os.O_RDONLY | os.O_CLOEXEC))
+
+    def are_alive(self) -> bool:
+        """Returns true if a process still maps one of those records."""
+        for record in self._records.copy():
+            if not _has_writer(record):
+                with contextlib.suppress(ValueError, OSError):  # another thread was first, or the service has closed it
+                    self._records.remove(record)
+                    os.close(record)
+        return bool(self._records)
+
+
 class Term:
     """One campaign and its leadership. Two threads do all I/O, so a paused child blocks no caller and an interrupt tears no line."""
 
-    def __init__(self, command: Sequence[str], environment: Mapping[str, str], waiters: Waiters, members: MemberLine, watchdog: float) -> None:
+    def __init__(self, command: Sequence[str], environment: Mapping[str, str], waiters: Waiters, members: MemberLine, watchdog: float, forks: Forks) -> None:
         self.waiters = waiters
         self.token = 0
         self.fence = ""
@@ -59,7 +90,10 @@ class Term:
         self._stop_at = self._deadline = math.inf
         self.version = b""
         self._stop_cause = ""
-        self._taken = self._stepping_down = False
+        self._stepping_down = False
+        self._take_within = 0.0
+        self._answers_until = math.inf  # from the election on, only `take` removes this limit
+        self._forks = forks
         self._finishing = self._resigned = self._warned_of_fork = self._ended = self._exited = False
         self._ids = itertools.count(1)
         self._answers: dict[bytes, list[bytes]] = {}
@@ -70,17 +104,19 @@ class Term:
         self._outgoing: SimpleQueue[bytes] = SimpleQueue()
         self._writer_done: SimpleQueue[None] = SimpleQueue()
         self._record: mmap.mmap | None = None  # shows other processes that the work may still run
-        self.child_pid, self._socket = _native.spawn(command, {**environment, "CONCLAVE_ELECTION_PROTOCOL": "3"})
+        variables = {"CONCLAVE_ELECTION_PROTOCOL": "3", "CONCLAVE_EARLIER_FORKS": "1" if forks.are_alive() else "0"}
+        self.child_pid, self._socket = _native.spawn(command, {**environment, **variables})
 
-    def start(self) -> None:
-        """Begins to answer the child."""
+    def start(self, take_within: float) -> None:
+        """Begins to answer the child. After an election, the answers continue for `take_within`, and once `take` is called."""
+        self._take_within = take_within
         self._outgoing.put(self._members.latest)
         _native.start_thread(self._write)
         _native.start_thread(self._read)
 
     def take(self) -> None:
         """Lets the lease be renewed, because the service has learned of its election. A hung service never calls this."""
-        self._taken = True
+        self._answers_until = math.inf
         self._answer_ping()
 
     def deadline(self) -> float:
@@ -169,6 +205,7 @@ class Term:
         self._ended = self._resigned = True
         if self._record:
             self._record.close()
+        self._record = None
         self._outgoing.put(b"unmapped\ncrashed\n")
         self.waiters.notify()
         return True
@@ -187,7 +224,10 @@ class Term:
             with contextlib.suppress(OSError):
                 self._socket.shutdown(socket.SHUT_RDWR)
             yield from until(lambda: self._exited, now() + timeout)
+        if self._record:
+            self._record.close()
         self._record = None
+        self._forks.are_alive()  # closes the record unless a forked process maps it
 
     def _write(self) -> None:
         with contextlib.suppress(OSError):  # the socket is shut down
@@ -221,15 +261,18 @@ class Term:
         self.request_stop(error)
 
     def _answer_ping(self) -> None:
-        if (self._taken or not self.token) and not self.is_expiring():
+        if now() < self._answers_until and not self.is_expiring():
             with contextlib.suppress(IndexError):  # there is none, or another thread has answered it
                 self._pings.pop()
                 self._outgoing.put(b"finishing\n" if self._finishing and self.version != b"1" else b"pong\n")
 
     def _map_record(self, path: bytes) -> None:
         with contextlib.suppress(OSError, ValueError), open(path, "r+b") as record:
+            has_earlier_forks = self._forks.are_alive()
+            self._forks.track(path)
             self._record = mmap.mmap(record.fileno(), 1)
-            self._outgoing.put(b"mapped\n")
+            if not has_earlier_forks:
+                self._outgoing.put(b"mapped\n")
 
     def _handle(self, fields: list[bytes]) -> None:
         kind = fields[0]
@@ -247,6 +290,8 @@ class Term:
         elif kind == b"leading" and not self.is_expiring() and all(map(bytes.isdigit, fields[1:4])):
             self._stop_at, self._deadline = int(fields[2]) / 1000, int(fields[3]) / 1000
             self.fence = _text(fields[4])
+            if not self.token:
+                self._answers_until = now() + self._take_within
             self.token = int(fields[1])  # last, because other threads take it as the start of the leadership
         elif kind in (b"ok", b"failed"):
             self._answers.pop(fields[1], []).extend(fields)

@@ -131,6 +131,7 @@ TEST_F(ServiceMistakesTest, ABusyStandbyKeepsItsLeadership) {
   Future<Hold> busy = Campaign();
   ASSERT_TRUE(RunUntil([&] { return !log_->empty(); }));
   const int64_t token = Keys().at(0).create_revision;
+  const Waiting<Hold> other(Election("b").Campaign());
   Run(kTtl / 2 - Milliseconds(500));
   const Hold leader = Await(std::move(busy)).value();
   Run(3 * kTtl);

@@ -128,6 +128,32 @@ class PythonTest(ElectionTest):
 
         asyncio.run(main())
 
+    def test_a_service_that_has_missed_a_term_gets_more_time_for_the_next(self):
+        self.script_children()
+
+        async def serve():
+            async with self.candidate(endpoints="scripted") as lead:
+                await lead.wait()
+
+        async def main():
+            standby = asyncio.create_task(serve())
+            missed = await asyncio.to_thread(self.next_child)
+            missed.send("ready 3")
+            missed.grant(stop_in=-2, deadline_in=-1)
+            self.assertEqual(await asyncio.to_thread(missed.read), "resign")
+            missed.close()
+            child = await asyncio.to_thread(self.next_child)  # the event loop is blocked from here on
+            child.send("ready 3")
+            child.grant()
+            self.assertEqual(child.ask("ping"), "pong")
+            standby.cancel()
+            child.close()
+            await asyncio.wait([standby])
+
+        with self.assertLogs("conclave") as logs, mock.patch.multiple("conclave._candidate", RETRY_DELAY=0, FIRST_EXTRA_TIME=HANG_LIMIT_S):
+            asyncio.run(main())
+        self.assertIn("missed a term", logs.output[0])
+
     def test_an_exit_with_status_0_is_no_crash(self):
         with self.assertRaises(SystemExit), self.candidate(fast_failover=True, failover_delay=LONG_TTL_S / 2):
             sys.exit()

@@ -2,10 +2,12 @@
 
 import contextlib
 import os
+import pathlib
 import select
 import signal
 import time
 
+from e2e.client.lead.harness import eventually
 from e2e.client.lead.scripted import BINDINGS, HEALTH_CHECK, LIBRARIES, RUN, SHORT_TTL_S, ServiceTest, for_each
 from e2e.support.ctl import LONG_TTL_S
 from e2e.support.process_tree import CONTAINER, freeze, signal_all
@@ -128,6 +130,29 @@ class Quick(LongLease, RuleTest):
             self.assert_leads(leader)
             kill_worker()
             self.await_release(leader)
+
+    @for_each("Python", "C")
+    def test_fast_failover_waits_for_a_worker_of_an_earlier_term_only_while_it_lives(self):
+        for worker_lives in (True, False):
+            self.name += "x"
+            leader, standby = self.recorded_leader(), self.service()
+            self.await_queue(2)
+            kill_worker = self.fork_worker(leader)
+            leader.send("return")
+            self.assertEqual(standby.read(), "leads")
+            self.await_queue(2)
+            if not worker_lives:
+                kill_worker()
+                eventually(lambda leader=leader: len([pid for pid in leader.tree() if pathlib.Path(f"/proc/{pid}/maps").read_text()]) == 2)
+            standby.send("return")
+            self.assertEqual(leader.read(), "leads")
+            self.tell(leader, "put")
+            leader.process.kill()
+            if worker_lives:
+                self.await_log("waits for the TTL")
+                self.assertEqual(select.select([standby.socket], [], [], 0.5)[0], [])
+            else:
+                self.assertEqual(standby.read(), "leads")
 
     @for_each("Python", "C")
     def test_fast_failover_ignores_a_worker_that_the_standby_forked(self):

@@ -115,12 +115,12 @@ class Slow(SupervisionTest):
 
     def test_a_signal_for_a_matching_command_line_is_delivered_once(self):
         for pattern in (b"sigwait", b"elect\0run"):  # with and without the command itself
-            service = self.elect_run(WITH_WORKER, MAIN_ONLY)
+            service = self.elect_run(WITH_WORKER)
             time.sleep(0.5)
             signal_all([pid for pid in service.tree() if pattern in pathlib.Path(f"/proc/{pid}/cmdline").read_bytes()], signal.SIGHUP)
             self.assertEqual(service.read(), "SIGHUP")
             time.sleep(1)
-            self.check_signal(service, signal.SIGUSR1, "worker 0")
+            self.check_signal(service, signal.SIGUSR1, f"worker {-signal.SIGHUP}")
             self.assertEqual(service.status(), 0)
 
     def test_health_checks_pause_for_the_grace_period_after_sigquit(self):

@@ -33,6 +33,7 @@ public final class Jobs {
       try (Leader lead = new Leader(System.getenv("ELECTION"), true)) {
         long token = lead.campaign();
         while (!lead.shouldStop()) runJobIfDue(token, () -> lead.put("progress", "1").equals("ok"));
+        lead.complete();
       }
     }
     finished.countDown();
