@@ -17,10 +17,10 @@
 #include "kvstore/mvcc/txn.h"
 #include "kvstore/mvcc/write_txn.h"
 #include "kvstore/mvcc_store.h"
+#include "kvstore/proto/raise_marker.h"
 #include "kvstore/proto/revision.pb.h"
 #include "kvstore/proto/roster.pb.h"
 #include "kvstore/restored_revision.h"
-#include "kvstore/revision_clock.h"
 #include "kvstore/tree/layout.h"
 #include "kvstore/validate.h"
 

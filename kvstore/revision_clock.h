@@ -11,8 +11,6 @@ namespace conclave::kv {
 
 // Lua's JSON library writes 14 digits, so it rounds the revisions from this one on.
 inline constexpr int64_t kFirstLongRevision = 100'000'000'000'000;
-// A raise goes no further. The rest lasts for three years of 100,000 writes a second.
-inline constexpr int64_t kRaisedRevisionMax = 90'000'000'000'000;
 
 enum class RevisionClock : uint8_t {
   kAuto,          // slow, unless the history may have used microseconds before

@@ -12,6 +12,8 @@
 namespace conclave::kv {
 
 inline constexpr char kRaiseMarkerKey[] = "conclave/revision-raised";
+// A raise goes no further. The rest of 14 digits lasts for three years of 100,000 writes a second.
+inline constexpr int64_t kRaisedRevisionMax = 90'000'000'000'000;
 
 // Returns the revision before the raise if this is the marker's put, and otherwise nullopt.
 inline std::optional<int64_t> RevisionBeforeRaise(std::string_view key, std::string_view value) {

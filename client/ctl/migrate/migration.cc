@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <string_view>
 #include <thread>
 #include <utility>
 
@@ -15,6 +16,21 @@
 namespace conclave::ctl {
 
 using std::chrono::milliseconds;
+
+namespace {
+
+// Returns the name of the election or lock in whose queue the pair waits or holds, if there is one.
+std::optional<std::string> QueueOf(const wire::KeyValue& pair) {
+  std::string_view name = pair.key();
+  if (pair.lease() == 0) return std::nullopt;
+  const std::string suffix = fmt::format("/{:x}", pair.lease());
+  if (!name.ends_with(suffix)) return std::nullopt;
+  name.remove_suffix(suffix.size());
+  if (name.ends_with("/read") || name.ends_with("/write")) name = name.substr(0, name.rfind('/'));
+  return std::string(name);
+}
+
+}  // namespace
 
 // What the destination holds already, in the order of keys.
 class Migration::PairsThere {
@@ -161,6 +177,7 @@ void Migration::CopyPage(wire::RangeResponse page, PairsThere& there) {
   pages_.push_back({.begin = *next_key_, .end = end, .revision = page.header().revision()});
   next_key_.reset();
   if (page.more()) next_key_ = end;
+  std::vector<wire::KeyValue*> queued;
   for (wire::KeyValue& pair : *page.mutable_kvs()) {
     ++keys_;
     if (destination_.IsLeftOut(pair.key())) continue;
@@ -171,7 +188,16 @@ void Migration::CopyPage(wire::RangeResponse page, PairsThere& there) {
     const bool same = is_there && old->value() == pair.value() && old->lease() == lease;
     if (is_there) there.Pop();
     if (same) continue;
-    destination_.Put(std::move(*pair.mutable_key()), std::move(*pair.mutable_value()), lease);
+    if (QueueOf(pair)) {
+      queued.push_back(&pair);
+      continue;
+    }
+    Put(pair);
+    destination_.EndRevision();
+  }
+  std::ranges::sort(queued, {}, &wire::KeyValue::create_revision);
+  for (wire::KeyValue* pair : queued) {
+    Put(*pair);
     destination_.EndRevision();
   }
   while (!next_key_ && there.Peek() != nullptr) {
@@ -179,6 +205,25 @@ void Migration::CopyPage(wire::RangeResponse page, PairsThere& there) {
     destination_.EndRevision();
     there.Pop();
   }
+}
+
+void Migration::Put(wire::KeyValue& pair) {
+  if (destination_.empty()) unwritten_queues_.clear();
+  if (std::optional<std::string> queue = QueueOf(pair)) {
+    if (!std::exchange(has_queues_, true)) {
+      PrintNotice(fmt::format(
+          "copying elections or locks, such as {}: restart their clients at the switch, because a "
+          "redirected waiter of etcd's libraries can overtake the holder",
+          Quoted(*queue)));
+    }
+    if (unwritten_queues_.contains(*queue)) {
+      destination_.Flush();
+      unwritten_queues_.clear();
+    }
+    unwritten_queues_.insert(*std::move(queue));
+  }
+  destination_.Put(std::move(*pair.mutable_key()), std::move(*pair.mutable_value()),
+                   leases_.CopyOf(pair.lease()));
 }
 
 void Migration::CatchUp(std::int64_t revision) {
@@ -222,8 +267,7 @@ void Migration::Apply(wire::WatchResponse changes) {
     if (event.type() == wire::Event::DELETE) {
       destination_.Delete(std::move(*pair.mutable_key()));
     } else {
-      destination_.Put(std::move(*pair.mutable_key()), std::move(*pair.mutable_value()),
-                       leases_.CopyOf(pair.lease()));
+      Put(pair);
     }
   }
   if (!changes.fragment()) destination_.EndRevision();

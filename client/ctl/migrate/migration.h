@@ -11,6 +11,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -56,6 +57,9 @@ class Migration {
   void Begin();
   void CopyKeys();
   void CopyPage(wire::RangeResponse page, PairsThere& there);
+  // Writes the pair with the copy of its lease. Two keys of one election or lock never share a
+  // revision, because both would count as its holder.
+  void Put(wire::KeyValue& pair);
   void Follow();
   int Finish();
   int EndSwitched(const Switched& switched);
@@ -97,6 +101,8 @@ class Migration {
   MigrationReport report_;
   std::unique_ptr<ChangeFeed> feed_;
   std::vector<std::int64_t> ended_leases_;
+  std::set<std::string> unwritten_queues_;  // those that may have a key in the open batch
+  bool has_queues_ = false;
 
   // Pages that were read while older changes were still to come: those are in them. Oldest first.
   std::deque<ReadPage> pages_;

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "client/ctl/tool.h"
+#include "kvstore/proto/raise_marker.h"
 
 namespace conclave::ctl {
 namespace {
@@ -41,10 +42,18 @@ void RevisionLead::Keep(std::int64_t source_revision, bool last_chance) {
 void RevisionLead::PrintResult(std::int64_t source_revision,
                                std::int64_t destination_revision) const {
   const std::int64_t reached = std::max(reached_, destination_revision);
+  if (reached < source_revision && source_revision + kRevisionLead > kv::kRaisedRevisionMax) {
+    Warn(fmt::format(
+        "fencing tokens will fall, because no raise can reach the source's revision {}; migrate by "
+        "snapshot, or reset the tokens that protected systems have stored",
+        source_revision));
+    return;
+  }
   if (reached < source_revision) {
     Warn(fmt::format(
         "fencing tokens will fall, because the destination has revision {} and the source {}; "
-        "before clients take locks or lead, {} run `conclavectl cluster raise-revision {}`, or "
+        "before clients take locks or lead, {} run `conclavectl cluster raise-revision {} "
+        "--force`, or "
         "reset the tokens that protected systems have stored",
         reached, source_revision,
         enabled_ ? "remove the cause of the earlier warning and" : "either",
@@ -62,8 +71,10 @@ void RevisionLead::PrintResult(std::int64_t source_revision,
         "source, which is at revision {}.\n",
         reached, source_revision));
   }
-  if (lapsed_ && raised_) {
-    Print("Locks that were copied before the raise have lower tokens, so restart their clients.\n");
+  if (lapsed_) {
+    Print(
+        "Locks that were copied before the raise may have lower tokens, so restart their "
+        "clients.\n");
   }
 }
 

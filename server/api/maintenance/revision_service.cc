@@ -3,6 +3,7 @@
 #include <string_view>
 
 #include "fmt/format.h"
+#include "kvstore/proto/raise_marker.h"
 #include "kvstore/proto/revision.pb.h"
 #include "kvstore/revision_clock.h"
 #include "server/membership/peer_features.h"

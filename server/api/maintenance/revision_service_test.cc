@@ -5,6 +5,7 @@
 #include <string>
 
 #include "base/text.h"
+#include "kvstore/proto/raise_marker.h"
 #include "kvstore/proto/revision.pb.h"
 #include "kvstore/restored_revision.h"
 #include "kvstore/revision_clock.h"

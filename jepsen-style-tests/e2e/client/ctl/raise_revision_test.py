@@ -125,6 +125,23 @@ class MigrationTest(unittest.TestCase):
         self.assertEqual(process.wait(HANG_LIMIT_S), 0, process.output())
         self.assertIn("Raised the destination's revision from", process.output())
 
+    def test_the_queue_of_a_lock_keeps_its_order_and_has_no_ties(self) -> None:
+        source, destination = Store(self), Store(self)
+
+        def join(lease: int) -> bytes:
+            source.call("Lease.LeaseGrant", ID=lease, TTL=LONG_TTL_S)
+            source.call("KV.Put", key=(key := b"q/%x" % lease), lease=lease)
+            return key
+
+        keys = [join(lease) for lease in (3, 1, 2)]
+        process = self.follow(source, destination)
+        process.send_signal(signal.SIGSTOP)  # so that the next two arrive together
+        keys += [join(lease) for lease in (5, 4)]
+        process.send_signal(signal.SIGCONT)
+        self.assertIn("restart their clients at the switch", self.finish(process))
+        tokens = [destination.call("KV.Range", key=key).kvs[0].create_revision for key in keys]
+        self.assertEqual(tokens, sorted(set(tokens)))
+
     def test_a_destination_that_is_ahead_is_not_raised(self) -> None:
         source, destination = Store(self), Store(self)
         destination.raise_to(FAR)
