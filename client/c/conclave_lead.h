@@ -53,7 +53,6 @@ typedef struct conclave_lead_options {
   const char *user, *password;        // so do these, and they appear on no command line
   const char* const* env;             // further NAME=VALUE for conclavectl, ending with NULL
   const char* program;  // by default the variable CONCLAVECTL, or else conclavectl in PATH
-  int64_t watchdog_ms;  // works as a call of conclave_lead_reset_watchdog at each election
 } conclave_lead_options;
 
 // ---- The implementation of docs/reference/api.md. Names with cvl_ are private. ----
@@ -532,7 +531,6 @@ static inline conclave_lead* conclave_lead_new(const char* name,
   if (!lead) return CVL_FAIL(CVL_NULL, "out of memory");
   lead->owner = getpid();
   lead->ttl_ms = options->ttl_ms ? options->ttl_ms : 10000;
-  lead->watchdog_ms = cvl_min(options->watchdog_ms, CVL_WATCHDOG_MS_MAX);
   pthread_condattr_t attributes;
   pthread_condattr_init(&attributes);
   pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC);
@@ -543,6 +541,11 @@ static inline conclave_lead* conclave_lead_new(const char* name,
   if (lead->wake >= 0 && cvl_configure(lead, name, options)) return lead;
   conclave_lead_free(lead);
   return CVL_FAIL(CVL_NULL, "out of memory or file descriptors");
+}
+
+// Arms the watchdog at each later election, as reset_watchdog does. Call it before campaign.
+static inline void conclave_lead_set_watchdog(conclave_lead* lead, int64_t timeout_ms) {
+  lead->watchdog_ms = cvl_min(timeout_ms, CVL_WATCHDOG_MS_MAX);
 }
 
 // Resigns from any earlier term, and blocks until this process leads, also through outages. The

@@ -72,15 +72,12 @@ grpc::ChannelArguments MakeArguments(const ChannelLimits& limits) {
   set_time(GRPC_ARG_KEEPALIVE_TIME_MS, kPingInterval);
   set_time(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, limits.ping);
   arguments.SetInt(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0);  // without limit
-  constexpr int kWindowBytes = 4 << 20;
-  if (expects_little_traffic) {
-    arguments.SetInt(GRPC_ARG_HTTP2_BDP_PROBE, 0);
-    arguments.SetInt(GRPC_ARG_HTTP2_STREAM_LOOKAHEAD_BYTES, kWindowBytes);
-  }
+  if (expects_little_traffic) arguments.SetInt(GRPC_ARG_HTTP2_BDP_PROBE, 0);
 #if GRPC_CPP_VERSION_MAJOR > 1 || GRPC_CPP_VERSION_MINOR > 51
   // A current gRPC ignores the keepalive timeout (https://github.com/grpc/grpc/pull/39239), and has
   // one timeout for all pings. A ping that measures the bandwidth waits behind a large response and
   // would exceed it on a slow link, so the flow control window is fixed instead.
+  constexpr int kWindowBytes = 4 << 20;
   set_time("grpc.http2.ping_timeout_ms", limits.ping);
   arguments.SetInt(GRPC_ARG_HTTP2_BDP_PROBE, 0);
   arguments.SetInt(GRPC_ARG_HTTP2_STREAM_LOOKAHEAD_BYTES, kWindowBytes);

@@ -19,6 +19,7 @@ from ._waiting import Steps, Waiters, now, until
 
 RETRY_DELAY = 1.0
 FIRST_EXTRA_TIME = 10.0
+EXTRA_TIME_MAX = 160.0
 SHORTAGES = (errno.EAGAIN, errno.ENOMEM, errno.EMFILE, errno.ENFILE)
 
 # The latest `members` line for each way to address a cluster. It outlives a Candidate, because a loop may call `lead` for each term.
@@ -265,7 +266,7 @@ class Candidate:
             if term.error and not self._cancelled:
                 raise Error(f"cannot campaign for {self._name!r}: {term.error}")
             if term.token and term.is_expiring() and not self._cancelled:
-                take_within = max(2 * take_within, FIRST_EXTRA_TIME)  # so that a slow service leads in the end
+                take_within = min(max(2 * take_within, FIRST_EXTRA_TIME), EXTRA_TIME_MAX)  # so that a slow service leads in the end
                 LOG.warning("missed a term of %r, because the service was blocked or paused; it has %g s more for the next", self._name, take_within)
             # The loop repeats if the child was killed, or if this process was paused and missed its term.
             yield from term.resign(self._resign_timeout)

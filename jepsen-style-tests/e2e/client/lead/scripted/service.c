@@ -36,11 +36,11 @@ static bool obey(const char* line) {
 int main(int argc, char** argv) {
   const conclave_lead_options options = {.ttl_ms = number_in("TTL_MS"),
                                          .fast_failover = number_in("FAST") != 0,
-                                         .failover_delay_ms = number_in("DELAY_MS"),
-                                         .watchdog_ms = number_in("WATCHDOG_MS")};
+                                         .failover_delay_ms = number_in("DELAY_MS")};
   snprintf(own_key, sizeof own_key, "%s/last-run", argv[argc - 1]);
   lead = conclave_lead_new(argv[argc - 1], &options);
   if (lead == NULL) return 1;
+  conclave_lead_set_watchdog(lead, number_in("WATCHDOG_MS"));
   const struct sigaction action = {.sa_handler = shut_down, .sa_flags = SA_RESTART};
   sigaction(SIGTERM, &action, NULL);
   const struct sigaction forks = {.sa_handler = fork_worker, .sa_flags = SA_RESTART};
