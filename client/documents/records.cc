@@ -94,6 +94,8 @@ std::string ToJson(const InstanceReport& report) {
   if (report.shared_name) object["shared_name"] = true;
   if (report.checked.has_value()) object["checked"] = *report.checked;
   if (report.unhealthy_before) object["unhealthy_before"] = true;
+  if (report.health_check) object["health_check"] = true;
+  if (!report.trouble.empty()) object["trouble"] = report.trouble;
   return JsonText(object);
 }
 
@@ -146,6 +148,8 @@ absl::StatusOr<InstanceReport> ParseInstance(std::string_view text) {
     report.shared_name = object.value("shared_name", false);
     if (object.contains("checked")) report.checked = RecordNumber<std::int64_t>(object["checked"]);
     report.unhealthy_before = object.value("unhealthy_before", false);
+    report.health_check = object.value("health_check", false);
+    report.trouble = object.value("trouble", "");
     return report;
   });
 }

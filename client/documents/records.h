@@ -38,6 +38,8 @@ struct InstanceReport : ConfigInstance {
   // earlier releases report none.
   std::optional<std::int64_t> checked = {};
   bool unhealthy_before = false;  // it is `failing`, but was not healthy with its previous version
+  bool health_check = false;  // a check of the service, and not only of the process, sets its state
+  std::string trouble = {};   // a fault of the reader itself, such as a cache that it cannot write
 
   friend bool operator==(const InstanceReport&, const InstanceReport&) = default;
 };
