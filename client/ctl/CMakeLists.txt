@@ -31,7 +31,8 @@ conclave_library(conclave_ctl
     config/batches.cc config/dispatch.cc config/fingerprints.cc config/mistakes.cc config/names.cc config/regressions.cc
     config/masking.cc config/stage_flags.cc
     config/apply.cc config/changing_command.cc config/delete.cc config/edit.cc config/folder.cc config/grant.cc config/list.cc
-    config/folder_rollouts.cc
+    config/applied_record.cc config/folder_decision.cc config/folder_merge.cc config/folder_plan.cc config/folder_rollouts.cc
+    config/folder_source.cc config/interim_schema.cc
     config/publish.cc config/reading_command.cc config/render.cc config/rollout.cc config/schema.cc config/schema_file.cc config/set.cc
     config/status.cc config/stored.cc config/texts.cc config/validate.cc config/watch.cc render/content.cc render/run_command.cc
     render/target_file.cc render/template.cc

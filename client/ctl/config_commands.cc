@@ -1,13 +1,16 @@
+#include <fmt/chrono.h>
 #include <fmt/format.h>
 
 #include <charconv>
 #include <optional>
 
 #include <CLI/CLI.hpp>
+#include "absl/strings/match.h"
 #include "absl/strings/str_split.h"
 #include "client/ctl/command.h"
 #include "client/ctl/config/changing_command.h"
 #include "client/ctl/config/commands.h"
+#include "client/ctl/config/interim_schema.h"
 #include "client/ctl/config/mistakes.h"
 #include "client/ctl/config/names.h"
 #include "client/ctl/config/regressions.h"
@@ -109,7 +112,11 @@ class Get : public Command {
 
 class Rollback : public ChangingCommand {
  public:
-  void AddFlags(Flags& flags) override { AddLogFlags(flags); }
+  void AddFlags(Flags& flags) override {
+    AddLogFlags(flags);
+    flags.Switch("--relax-schema", relax_schema_,
+                 "suspend the schema if it rejects the old version, until the next apply");
+  }
   int Run(Tool& tool, const Words& all) override {
     const std::vector<std::string> words = all.All();
     if (words.empty() || words.size() > 2) {
@@ -117,8 +124,19 @@ class Rollback : public ChangingCommand {
     }
     WantsJson(tool);
     const std::int64_t version = words.size() == 2 ? VersionOf(words[1]) : 0;
-    const auto result =
-        ConfigStore(tool.client()).Restore(words[0], version, Update().change).Wait();
+    ConfigChange change = Update().change;
+    if (version == 0) change.based_on = CheckRepeatedRollback(tool.client(), words[0], change);
+    const ConfigStore store(tool.client());
+    auto result = store.Restore(words[0], version, change).Wait();
+    if (absl::IsInvalidArgument(result.status()) &&
+        absl::EndsWith(result.status().message(), "change that first")) {
+      if (!relax_schema_) {
+        throw Failure(kInvalidInput,
+                      std::string(result.status().message()) + ", or add --relax-schema");
+      }
+      RelaxSchema(tool.client(), words[0]);
+      result = store.Restore(words[0], version, change).Wait();
+    }
     if (absl::IsNotFound(result.status())) CheckKnownName(tool.client(), words[0]);
     if (!result.ok()) FailConfig(result.status());
     PrintWarnings(tool, {}, {*result});
@@ -130,6 +148,46 @@ class Rollback : public ChangingCommand {
     }
     return Report(tool, *result);
   }
+
+ private:
+  // Two people who react to one incident mean the same version. Fails if the version in force is
+  // a recent rollback by another author. Returns the revision that it has checked.
+  static std::int64_t CheckRepeatedRollback(const Client& client, const std::string& name,
+                                            const ConfigChange& change) {
+    constexpr std::chrono::minutes kOneIncident{30};
+    const config::Reading stored = ReadStored(client, name);
+    if (StageUnderWay(stored).has_value()) return 0;
+    const auto log = ReadLoggedVersions(client, name, 1);
+    if (!log.ok() || log->empty()) return 0;  // the rollback reports it
+    const LoggedVersion& last = log->front();
+    const std::time_t since =
+        std::chrono::system_clock::to_time_t(std::chrono::system_clock::now() - kOneIncident);
+    if (last.number != VersionInForce(stored) || last.restores == 0 ||
+        last.author == change.author || last.time < fmt::format("{:%FT%TZ}", fmt::gmtime(since))) {
+      return LastChange(stored);
+    }
+    throw Failure(
+        kError,
+        Visible(fmt::format("{} is rolled back already, to version {} ({}); to go further "
+                            "back, name a version",
+                            name, last.restores, Describe(last))),
+        fmt::format("`conclavectl config history {}` lists them.", Visible(name)));
+  }
+
+  // The interim schema still masks the secrets.
+  static void RelaxSchema(const Client& client, const std::string& name) {
+    const std::optional<std::string> schema = SchemaOf(ReadStored(client, name));
+    const absl::StatusOr<std::string> relaxed = InterimSchema(std::nullopt, schema);
+    if (!relaxed.ok()) FailConfig(relaxed.status());
+    const auto results =
+        ConfigStore(client)
+            .Apply({.schemas = {{name, *relaxed}}, .based_on_schemas = {{name, schema}}})
+            .Wait();
+    if (!results.ok()) FailConfig(results.status());
+    Warn(name + " accepts every value until `config apply` or `config schema` sets its schema");
+  }
+
+  bool relax_schema_ = false;
 };
 
 class Diff : public Command {

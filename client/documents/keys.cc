@@ -28,6 +28,7 @@ std::string LayersPrefix(std::string_view name) { return fmt::format("config/{}@
 std::string SchemaKey(std::string_view name) { return fmt::format("config.schema/{}", name); }
 std::string FormatKey(std::string_view name) { return fmt::format("config.format/{}", name); }
 std::string StageKey(std::string_view name) { return fmt::format("config.stage/{}", name); }
+std::string AppliedKey(std::string_view name) { return fmt::format("config.applied/{}", name); }
 std::string LogKey(std::string_view name) { return fmt::format("config.log/{}", name); }
 std::string LogPrefix(std::string_view name) { return fmt::format("config.log/{}@", name); }
 std::string LogEntryKey(std::string_view name, std::int64_t version) {

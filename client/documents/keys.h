@@ -21,6 +21,7 @@ std::string LayersPrefix(std::string_view name);
 std::string SchemaKey(std::string_view name);
 std::string FormatKey(std::string_view name);
 std::string StageKey(std::string_view name);
+std::string AppliedKey(std::string_view name);
 std::string LogKey(std::string_view name);
 std::string LogPrefix(std::string_view name);
 std::string LogEntryKey(std::string_view name, std::int64_t version);

@@ -107,6 +107,10 @@ add("config_layers", "e2e", "e2e.client.config.layers_test", CTL)
 add("dynamic_config", "e2e", "e2e.client.config.readers",
     f"{CTL} conclave-config-readers examples/limits examples/snippets examples/config_snippets examples/flag_snippets")
 add("config_commands", "e2e", "e2e.client.config.commands_test", CTL, "etcd git")
+add("config_apply", "e2e", "e2e.client.config.apply_test", CTL)
+add("config_merge", "e2e", "e2e.client.config.merge_test", CTL, "git")
+add("config_merge_model", "e2e", "e2e.client.config.merge_model", CTL, "git")
+add_variant("config_merge_model_fresh", "e2e full", "config_merge_model", arguments="--first-seed {fresh_seed} --seeds 60")
 add("config_mistakes", "e2e", "e2e.client.config.mistakes_test", CTL)
 add("config_schemas", "e2e", "e2e.client.config.schemas_test", CTL, "git")
 add("config_secrets", "e2e", "e2e.client.config.secrets_test", CTL)
@@ -374,7 +378,7 @@ WITH_IO_THREADS = """
     forming_load forming_first_start forming_resize config_guides election_guide backup_files backup_continuous backup_save auth metrics
     gateway serving ranges differential_random_users zookeeper_copies zookeeper_access zookeeper_store zookeeper_tools cluster_faults replicas
     chaos chaos_service chaos_machine chaos_saved_run crash_read_back released_managed backup_revisions zookeeper_leader_kills zookeeper_listener
-    ctl_failover ctl_namespace ctl_reconnect ctl_undelete config_mistakes config_render_sources containment cluster_pytest
+    ctl_failover ctl_namespace ctl_reconnect ctl_undelete config_apply config_merge config_mistakes config_render_sources containment cluster_pytest
 
     lead_python lead_protocol lead_bindings lead_protocol_full lead_guide_full released_bindings released_bindings_old
     lead_rule lead_records lead_supervision lead_rule_full lead_records_full lead_servers

@@ -1,9 +1,7 @@
-// `config apply`: makes the store match a folder. It shows the differences and publishes them in
-// one transaction, which fails if one of these configurations has changed in between.
-// It rejects texts that would undo an emergency change or repeat an abandoned rollout, and a folder
-// that reverts its own rollout in progress.
+// `config apply`: brings the changes of a folder into the store, and leaves the changes that people
+// have made there. It shows the differences and publishes them in one transaction, which fails if
+// one of these configurations has changed in between. With --stages, rollouts follow.
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <iterator>
@@ -11,227 +9,21 @@
 #include <utility>
 
 #include <CLI/CLI.hpp>
-#include "absl/strings/ascii.h"
-#include "absl/strings/str_split.h"
 #include "client/ctl/config/batches.h"
 #include "client/ctl/config/changing_command.h"
 #include "client/ctl/config/commands.h"
-#include "client/ctl/config/folder.h"
-#include "client/ctl/config/folder_rollouts.h"
-#include "client/ctl/config/regressions.h"
+#include "client/ctl/config/folder_decision.h"
 #include "client/ctl/config/schema_file.h"
-#include "client/ctl/config/stage_flags.h"
 #include "client/ctl/config/stored.h"
 #include "client/ctl/terminal_text.h"
 #include "client/documents/keys.h"
 #include "client/documents/store/draft.h"
-#include "client/documents/store/tally.h"
-#include "client/documents/text/format.h"
 
 namespace conclave::ctl {
 namespace {
 
-// Returns "app" for "app.schema.json", and an empty string for a file that is no schema.
-std::string SchemaStem(const std::string& file) {
-  const std::string lower = absl::AsciiStrToLower(file);
-  for (const std::string_view end :
-       {".schema.json", ".schema.jsonc", ".schema.yaml", ".schema.yml"}) {
-    if (lower.ends_with(end)) return file.substr(0, file.size() - end.size());
-  }
-  return "";
-}
-
-// Turns the files of a folder into an update.
-class FolderPlan {
- public:
-  // `formats` has the formats of --format, by the path within the folder.
-  FolderPlan(const Client& client, std::string prefix, std::map<std::string, std::string> formats,
-             ConfigUpdate& update)
-      : client_(client),
-        prefix_(std::move(prefix)),
-        formats_(std::move(formats)),
-        update_(update) {}
-
-  // Adds the documents, layers and schemas. Moves the files that it cannot use to `skipped`.
-  void AddFolder(FolderFiles& files, const std::vector<std::string>& refs) {
-    for (const auto& [file, format] : formats_) {
-      if (files.paths.contains(file) && SchemaStem(file).empty()) continue;
-      throw Failure(kBadArguments, fmt::format("--format names {}, which is not the path of a "
-                                               "document within the folder",
-                                               file));
-    }
-    // A document comes before its layers, so that they find its name.
-    for (const bool layers : {false, true}) {
-      for (const auto& [file, path] : files.paths) {
-        if (!SchemaStem(file).empty() || (file.find('@') != std::string::npos) != layers) continue;
-        if (!AddText(file, path)) files.skipped[file] = "unknown extension";
-      }
-    }
-    for (const auto& [file, path] : files.paths) {
-      const std::string stem = SchemaStem(file);
-      if (stem.empty() || AddSchema(prefix_ + stem, path, refs)) continue;
-      files.skipped[file] = "a schema without a document of the same name";
-      unused_schemas_.push_back(path);
-    }
-  }
-
-  // Deletes what the store has under the prefix and the folder does not.
-  void Prune() {
-    for (const auto& [name, listed] : ListConfigurations(client_, prefix_)) {
-      if (!listed.document.has_value() || !CanHaveFile(name)) continue;
-      for (const auto& [document, text] : config::TextsOf(Stored(name))) {
-        if (!files_.contains(name) || CanHaveFile(document))
-          update_.texts.emplace(document, std::nullopt);
-      }
-      if (files_.contains(name)) update_.schemas.emplace(name, std::nullopt);
-    }
-    for (const auto& [document, path] : files_) {
-      const std::string name = config::SplitLayer(document).name;
-      if (files_.contains(name)) continue;
-      throw Failure(kInvalidInput,
-                    fmt::format("{} is a layer of {}, which has no file: with --prune the folder "
-                                "must hold the document too",
-                                path, name));
-    }
-  }
-
-  // Returns the state on which the update is based.
-  const config::Reading& Stored(const std::string& name) {
-    auto found = stored_.find(name);
-    if (found == stored_.end()) found = stored_.emplace(name, ReadStored(client_, name)).first;
-    return found->second;
-  }
-
-  const std::map<std::string, config::Reading>& stored() const { return stored_; }
-
-  // Returns the schemas that a renamed document may have left behind: those of pruned documents,
-  // and schema files without a document.
-  config::Secrets SecretsLeftBehind(const std::vector<std::string>& refs) const {
-    config::Secrets secrets;
-    for (const auto& [name, reading] : stored_) {
-      if (!files_.contains(name)) secrets.AddSchema(SchemaOf(reading));
-    }
-    for (const std::string& path : unused_schemas_) {
-      try {
-        secrets.AddSchema(ReadSchemaFile(path, refs));
-      } catch (const Failure&) {
-        continue;  // a skipped file need not be valid
-      }
-    }
-    return secrets;
-  }
-
-  // Returns validation errors with the names of files, and with advice in the flags of `apply`.
-  absl::Status Explained(const absl::Status& status) const {
-    if (!absl::IsInvalidArgument(status)) return status;
-    std::vector<std::string> lines = absl::StrSplit(status.message(), '\n');
-    for (std::string& line : lines) {
-      constexpr std::string_view kFlag = " with --format ";
-      const std::size_t advice = line.rfind(kFlag);
-      const auto file = relative_paths_.find(line.substr(0, line.find(':')));
-      if (advice != std::string::npos && file != relative_paths_.end()) {
-        line.insert(advice + kFlag.size(), file->second + "=");
-      }
-      if (line.starts_with("cannot publish atomically")) {
-        line += ", or add --split to use several transactions";
-      }
-    }
-    return WithFileNames(absl::InvalidArgumentError(fmt::format("{}", fmt::join(lines, "\n"))),
-                         files_);
-  }
-
- private:
-  // Returns false if the file of this name would be skipped, so that its absence means nothing.
-  bool CanHaveFile(const std::string& document) const {
-    if (document.ends_with(".schema") || !SchemaStem(document).empty()) return false;
-    const std::vector<std::string> parts = absl::StrSplit(document.substr(prefix_.size()), '/');
-    return std::ranges::all_of(parts,
-                               [](const std::string& part) { return ReasonToSkip(part).empty(); });
-  }
-
-  // Returns the format of a configuration whose name does not imply one, or nullopt if it exists
-  // neither in the folder nor in the store.
-  std::optional<std::string> KnownFormat(const std::string& name) const {
-    const auto details = ConfigStore(client_).ReadDetails(name).Wait();
-    if (details.ok()) return details->format;
-    if (files_.contains(name)) return "";
-    const absl::Status& status = details.status();
-    if (absl::IsNotFound(status) || absl::IsPermissionDenied(status) ||
-        absl::IsInvalidArgument(status)) {
-      return std::nullopt;
-    }
-    FailConfig(status);
-  }
-
-  bool AddText(const std::string& file, const std::string& path) {
-    const std::string folder = prefix_ + file.substr(0, file.rfind('/') + 1);
-    const std::string last = file.substr(file.rfind('/') + 1);
-    std::string document = folder + NameOfFile(last);
-    std::optional<std::string> format(config::FormatOfExtension(document));
-    const auto given = formats_.find(file);
-    if (given != formats_.end()) {
-      format = given->second;
-    } else if (const auto set = update_.formats.find(config::SplitLayer(document).name);
-               set != update_.formats.end()) {
-      format = set->second;
-    } else if (format->empty() && !last.ends_with(".json")) {
-      format = KnownFormat(config::SplitLayer(document).name);
-    }
-    if (!format.has_value()) return false;
-    if (folder.find('@') != std::string::npos) {
-      throw Failure(kInvalidInput, path + ": the name of a folder cannot contain '@'");
-    }
-    std::string text = ReadTextFile(path, *format);
-    document = folder + NameOfFile(last, text);
-    if (const auto [other, added] = files_.emplace(document, path); !added) {
-      throw Failure(kInvalidInput,
-                    fmt::format("two files are for {}: {} and {}", document, other->second, path));
-    }
-    relative_paths_[document] = file;
-    update_.texts[document] = std::move(text);
-    if (given == formats_.end()) return true;
-    const std::string name = config::SplitLayer(document).name;
-    if (update_.formats.emplace(name, *format).first->second != *format) {
-      throw Failure(kBadArguments,
-                    fmt::format("--format gives {} and its layers different formats", name));
-    }
-    return true;
-  }
-
-  // values.schema.json is for the document `values`, or else for one such as values.yaml.
-  bool AddSchema(const std::string& stem, const std::string& path,
-                 const std::vector<std::string>& refs) {
-    std::vector<std::string> names;
-    if (files_.contains(stem)) {
-      names.push_back(stem);
-    } else {
-      for (auto each = files_.lower_bound(stem + ".");
-           each != files_.end() && each->first.starts_with(stem + "."); ++each) {
-        if (each->first.find_first_of("./@", stem.size() + 1) != std::string::npos) continue;
-        names.push_back(each->first);
-      }
-    }
-    if (names.empty()) return false;
-    if (names.size() > 1) {
-      throw Failure(kInvalidInput, fmt::format("{} could be the schema of {}: put the document's "
-                                               "whole name before .schema",
-                                               path, fmt::join(names, " or ")));
-    }
-    if (!update_.schemas.emplace(names.front(), ReadSchemaFile(path, refs)).second) {
-      throw Failure(kInvalidInput, fmt::format("{}: {} has two schemas", path, names.front()));
-    }
-    return true;
-  }
-
-  const Client& client_;
-  const std::string prefix_;
-  const std::map<std::string, std::string> formats_;
-  ConfigUpdate& update_;
-  std::map<std::string, std::string> relative_paths_;  // as files_, but within the folder
-  std::map<std::string, std::string> files_;           // the path of each document and layer
-  std::map<std::string, config::Reading> stored_;
-  std::vector<std::string> unused_schemas_;  // paths
-};
+// How often the command starts over because another job or a rollout has changed the store.
+constexpr int kApplyAttemptsMax = 5;
 
 std::string DiffOfResult(const ConfigResult& result, const config::Reading& stored,
                          const ConfigUpdate& update) {
@@ -243,25 +35,6 @@ std::string DiffOfResult(const ConfigResult& result, const config::Reading& stor
     if (const auto& schema = update.schemas.at(result.name)) after[label] = *schema;
   }
   return DiffTexts(before, "in the store", after, "in the folder");
-}
-
-std::map<std::string, std::string> FormatsOfFiles(const std::vector<std::string>& words) {
-  std::map<std::string, std::string> formats;
-  for (const std::string& word : words) {
-    const std::size_t equals = word.rfind('=');
-    if (equals == std::string::npos) {
-      throw Failure(kBadArguments, "--format takes FILE=FORMAT, such as tsconfig.json=jsonc");
-    }
-    const std::string file = word.substr(0, equals);
-    const std::string format = word.substr(equals + 1);
-    if (const absl::Status status = config::CheckFormat(format); !status.ok()) {
-      throw Failure(kBadArguments, std::string(status.message()));
-    }
-    if (formats.emplace(file, format).first->second != format) {
-      throw Failure(kBadArguments, fmt::format("--format gives {} two formats", file));
-    }
-  }
-  return formats;
 }
 
 // An unchanged configuration must neither conflict nor lose its rollout to --emergency.
@@ -279,40 +52,94 @@ void KeepOnlyChanges(const std::vector<ConfigResult>& changes, ConfigUpdate& upd
   std::erase_if(update.schemas, unchanged);
 }
 
-void CheckOneRollout(const std::vector<ConfigResult>& changes) {
-  std::set<std::string> names;
-  for (const ConfigResult& result : changes) names.insert(result.name);
-  if (names.size() > 1) {
-    throw Failure(
-        kInvalidInput,
-        fmt::format("--stages rolls out one configuration, but the folder changes {}: {}; "
-                    "nothing is published",
-                    names.size(), config::ShortList(names)),
-        "Roll out each with `config publish --stages`, or apply one change at a time.");
+// Prints what the store keeps, and fails if a file and the store have both changed.
+void ReportMerges(const FolderDecision& decision) {
+  std::string errors;
+  for (const auto& [name, merged] : decision.merged()) {
+    for (const std::string& notice : merged.notices) Warn(notice);
+    for (const std::string& conflict : merged.conflicts) errors += conflict + "\n";
   }
-  if (changes.front().schema_changed) {
-    throw Failure(kInvalidInput,
-                  fmt::format("--stages cannot change the schema of {}; set it first with `config "
-                              "schema`; nothing is published",
-                              changes.front().name));
+  if (errors.empty()) return;
+  throw Failure(
+      kError,
+      VisibleLines(errors) +
+          "Nothing is published. To keep the store's change, make it in the file too "
+          "(`conclavectl config get NAME` prints the text). To let one file win, run "
+          "`conclavectl config publish NAME=FILE`. To let all files win, add --overwrite.",
+      "`conclavectl config history NAME` shows the reasons.");
+}
+
+// Returns the running rollouts that a repeated job follows.
+std::vector<FolderRollout> RolloutsToFollow(const Tool& tool, const FolderDecision& decision,
+                                            const FolderPlan& plan) {
+  for (const FolderRollout& each : decision.running()) {
+    const std::string rollout =
+        fmt::format("{}: the rollout of version {}", each.name, each.version);
+    const std::string stopped = StageUnderWay(plan.stored().at(each.name))->stopped;
+    // Following would resume it, which a job that merely runs again must not decide.
+    if (!stopped.empty()) {
+      throw Failure(kError, Visible(rollout + " has stopped: " + stopped),
+                    RolloutAdvice(Visible(each.name)));
+    }
+    if (!WantsJson(tool)) {
+      Print(Visible(rollout) + " already has these texts, and keeps its stages\n");
+    }
+  }
+  return decision.running();
+}
+
+// Names the running rollouts that this command neither follows nor abandons.
+void WarnOfOtherRollouts(const FolderPlan& plan, const FolderDecision& decision,
+                         const StagePlan& staged) {
+  // These fail the command at its end, which its own rollouts may delay for hours.
+  for (const auto& [name, message] : decision.blocked()) {
+    if (!staged.rollouts.empty()) Warn(message);
+  }
+  for (const auto& [name, stored] : plan.stored()) {
+    const std::optional<config::Stage> stage = StageUnderWay(stored);
+    if (!stage || decision.blocked().contains(name) || decision.abandoning().contains(name) ||
+        std::ranges::count(staged.rollouts, name, &FolderRollout::name) != 0) {
+      continue;
+    }
+    Warn(fmt::format("{}: the rollout of version {} {}", name, stage->version.number,
+                     stage->stopped.empty() ? "continues" : "has stopped: " + stage->stopped));
   }
 }
 
-// Returns the configurations whose rollouts the folder reverts. Fails if there is one, unless the
-// update is an emergency change, which abandons them.
-std::set<std::string> CheckReverts(const FolderPlan& plan, const ConfigUpdate& update) {
-  std::set<std::string> names;
-  std::string errors;
-  for (const auto& [name, stored] : plan.stored()) {
-    if (!RevertsFolderRollout(stored, update)) continue;
-    names.insert(name);
-    errors += fmt::format(
-        "{0}: the folder reverts a change that an earlier apply is still rolling out; abandon it "
-        "with `conclavectl config rollback {0}`, or wait if it comes from another folder\n",
-        name);
+// Adds the configurations that keep texts of the store, or wait for their rollout.
+void AddUntouched(const FolderDecision& decision, const FolderPlan& plan, nlohmann::json& results) {
+  for (const auto& [name, merged] : decision.merged()) {
+    const bool blocked = decision.blocked().contains(name);
+    if (merged.kept.empty() && !blocked) continue;
+    auto entry = std::ranges::find(
+        results, name, [](const nlohmann::json& result) { return result.value("name", ""); });
+    if (entry == results.end()) {
+      entry =
+          results.insert(entry, nlohmann::json{{"name", name},
+                                               {"version", VersionInForce(plan.stored().at(name))},
+                                               {"changed", false}});
+    }
+    if (!merged.kept.empty()) (*entry)["kept"] = merged.kept;
+    if (blocked) (*entry)["blocked"] = true;
   }
-  if (names.empty() || update.emergency) return names;
-  throw Failure(kError, VisibleLines(errors) + "Nothing is published.");
+}
+
+std::string ApplySummary(const FolderDecision& decision, std::size_t changes) {
+  std::size_t kept = 0;
+  for (const auto& [name, merged] : decision.merged()) {
+    if (!merged.kept.empty() && !decision.blocked().contains(name)) ++kept;
+  }
+  const std::size_t differing =
+      changes + kept + decision.blocked().size() + decision.running().size();
+  const std::size_t all = decision.merged().size();
+  std::string text =
+      changes == 0 ? "Nothing to change: " : fmt::format("Dry run: {} to change, ", changes);
+  text += fmt::format("{} up to date", all - std::min(all, differing));
+  if (kept != 0) text += fmt::format(", {} kept as in the store", kept);
+  if (const std::size_t rollouts = decision.blocked().size() + decision.running().size()) {
+    text += fmt::format(", {} with a running rollout", rollouts);
+  }
+  return text + ".\n";
 }
 
 class ConfigApply : public ChangingCommand {
@@ -325,10 +152,14 @@ class ConfigApply : public ChangingCommand {
     prefix_flag_ = flags.Text("--prefix", prefix_, "publish as PREFIX/NAME, and prune only there");
     flags.Texts("--format", formats_, "FILE=FORMAT: the format of a file within the folder");
     flags.Switch("--split", split_, "use several transactions if the change is too large for one");
-    flags.Switch("--allow-abandoned", allow_abandoned_,
+    flags.Switch("--overwrite", merge_.overwrite,
+                 "let the files win over every change in the store, and over a newer commit");
+    flags.Switch("--allow-abandoned", merge_.allow_abandoned,
                  "publish a text although its rollout was abandoned");
-    flags.Switch("--allow-undo-emergency", allow_undo_emergency_,
+    flags.Switch("--allow-undo-emergency", merge_.allow_undo_emergency,
                  "change values that an emergency change has set");
+    flags.Number("--commit-time", commit_time_,
+                 "the commit's time in Unix seconds, for a folder that git cannot read");
     stages_.Add(flags);
   }
 
@@ -340,58 +171,116 @@ class ConfigApply : public ChangingCommand {
       throw Failure(kBadArguments, "--prefix takes the start of a name, such as team/");
     }
     if (!prefix_.empty() && !prefix_.ends_with('/')) prefix_ += '/';
+    if (commit_time_ < 0 || commit_time_ > kCommitTimeMax) {
+      throw Failure(kBadArguments, "--commit-time takes seconds, as `git log --format=%ct` prints");
+    }
     WantsJson(tool);
     stages_.Check();
-    ConfigUpdate update = Update();
-    if (stages_.staged() && (update.emergency || split_)) {
-      throw Failure(kBadArguments, fmt::format("{} cannot be used with --stages",
-                                               split_ ? "--split" : "--emergency"));
+    merge_.emergency = Update().emergency;
+    if (stages_.staged() && merge_.emergency) {
+      throw Failure(kBadArguments, "--emergency cannot be used with --stages");
     }
-    FolderFiles files = ListFolder(words[0]);
-    FolderPlan plan(tool.client(), prefix_, FormatsOfFiles(formats_), update);
-    plan.AddFolder(files, refs_);
-    if (!refs_.empty() && update.schemas.empty())
-      Warn(words[0] + " has no schema that needs --ref");
-    for (const auto& [file, reason] : files.skipped) {
-      PrintNotice(fmt::format("Skipped {}: {}", file, reason));
+    for (int attempt = 0; attempt < kApplyAttemptsMax; ++attempt) {
+      if (TryFolder(tool, words[0])) return kDone;
+      PrintNotice("The store has changed in the meantime, so the comparison starts again.");
     }
-    if (update.texts.empty()) {
-      throw Failure(kInvalidInput, words[0] + " has no configuration files: nothing was changed");
-    }
-    if (prune_) plan.Prune();
-    for (const auto& [document, text] : update.texts) {
-      const std::string name = config::SplitLayer(document).name;
-      if (!update.based_on.contains(name)) update.based_on[name] = LastChange(plan.Stored(name));
-    }
-    for (const auto& [name, schema] : update.schemas) {
-      update.based_on_schemas[name] = SchemaOf(plan.Stored(name));
-    }
-    const std::set<std::string> reverted = CheckReverts(plan, update);
-    for (const auto& [name, stored] : plan.stored()) {
-      const auto stage = stages_.staged() ? TakeRepeatedRollout(stored, update) : std::nullopt;
-      if (!stage) continue;
-      for (const ConfigResult& other : Validate(tool, update, plan)) {
-        if (other.changed || other.schema_changed) FailConfig(config::Conflict(stored));
-      }
-      return FollowAgain(tool, name, *stage);
-    }
-    return ShowAndPublish(tool, std::move(update), plan, reverted);
+    throw Failure(kError, "these configurations keep changing; nothing is published");
   }
 
  private:
-  int FollowAgain(Tool& tool, const std::string& name, const config::Stage& stage) const {
-    const ConfigResult result{.name = name, .version = stage.version.number, .changed = true};
-    const std::string rollout = fmt::format("{}: the rollout of version {}", name, result.version);
-    // Following would resume it, which a job that merely runs again must not decide.
-    if (!stage.stopped.empty()) {
-      throw Failure(kError, Visible(rollout + " has stopped: " + stage.stopped),
-                    RolloutAdvice(Visible(name)));
+  // Returns false, without publishing, if the store or a record has changed in the meantime.
+  bool TryFolder(Tool& tool, const std::string& folder) {
+    ConfigUpdate files = Update();
+    FolderFiles listed = ListFolder(folder);
+    FolderPlan plan(tool.client(), prefix_, formats_, files);
+    plan.AddFolder(listed, refs_);
+    if (!refs_.empty() && files.schemas.empty()) Warn(folder + " has no schema that needs --ref");
+    for (const auto& [file, reason] : listed.skipped) {
+      PrintNotice(fmt::format("Skipped {}: {}", file, reason));
     }
-    if (!WantsJson(tool)) {
-      Print(Visible(rollout) + " already has these texts, and keeps its stages\n");
+    if (files.texts.empty()) {
+      throw Failure(kInvalidInput, folder + " has no configuration files: nothing was changed");
     }
-    if (!dry_run_) return stages_.Follow(tool, result, /*joins=*/true);
-    return WantsJson(tool) ? Report(tool, std::vector{result}) : kDone;
+    if (prune_) plan.Prune();
+    FolderSource source = SourceOfFolder(folder, /*warn=*/commit_time_ == 0);
+    if (commit_time_ != 0) source.commit.time = commit_time_;
+    FolderDecision decision(tool.client(), plan, files, source, merge_);
+    const bool outdated = CheckCommit(folder, source.commit, decision);
+    ReportMerges(decision);
+    Validate(tool, decision.deferred(), plan);
+    ConfigUpdate update = decision.update();
+    std::optional<std::vector<ConfigResult>> validated = Validate(tool, update, plan);
+    if (!validated.has_value()) return false;
+    const std::vector<ConfigResult> changes = FindChanges(*std::move(validated), decision);
+    if (!WantsJson(tool)) ShowDiffs(tool, changes, update, plan);
+    KeepOnlyChanges(changes, update);
+    WarnOfFormatChanges(tool, update);
+    CheckRegressions(tool, changes, decision);
+    StagePlan staged;
+    if (stages_.staged()) staged = PlanStages(tool, stages_, changes, plan.stored(), update);
+    const bool repeated = stages_.staged() && changes.empty() && decision.blocked().empty();
+    if (repeated) staged.rollouts = RolloutsToFollow(tool, decision, plan);
+    if (repeated && staged.rollouts.empty()) {
+      Warn("no rollout is started, because no text has changed");
+    }
+    WarnOfOtherRollouts(plan, decision, staged);
+    std::set<std::string> changing;
+    for (const ConfigResult& change : changes) changing.insert(change.name);
+    if (!dry_run_ && !outdated && !decision.RecordUnchangedOnes(changing)) return false;
+    PrintWarnings(
+        tool, {.schemas = update.schemas, .based_on = update.based_on, .force = stages_.force()},
+        changes);
+    if (!WantsJson(tool) && !changes.empty()) ShowStagePlan(staged);
+    nlohmann::json results = nlohmann::json::array();
+    std::vector<Failure> failures;
+    if (dry_run_) {
+      for (const ConfigResult& change : changes) results.push_back(JsonOfResult(change));
+      for (const FolderRollout& each : repeated ? staged.rollouts : std::vector<FolderRollout>()) {
+        results.push_back(
+            JsonOfResult({.name = each.name, .version = each.version, .changed = true}));
+      }
+    } else {
+      failures = PublishAll(tool, update, plan, decision, staged, results);
+    }
+    AddUntouched(decision, plan, results);
+    if (WantsJson(tool)) {
+      PrintJson(results);
+    } else if (dry_run_ || (changes.empty() && staged.rollouts.empty())) {
+      Print(ApplySummary(decision, changes.size()));
+    }
+    FailIfIncomplete(decision, failures);
+    return true;
+  }
+
+  // Returns true if a newer commit has been applied. Fails if this one would change the store.
+  bool CheckCommit(const std::string& folder, const FolderCommit& own,
+                   const FolderDecision& decision) const {
+    const auto newer = std::ranges::find_if(decision.applied_commits(), [&](const auto& other) {
+      return IsOlderCommit(folder, own, other);
+    });
+    if (merge_.overwrite || newer == decision.applied_commits().end()) return false;
+    const std::string text = fmt::format("{} is at {}, but the newer {} has been applied", folder,
+                                         TextOf(own), TextOf(*newer));
+    if (dry_run_ || !decision.wants_changes()) {
+      Warn(text);
+      return true;
+    }
+    throw Failure(
+        kError,
+        Visible(text) + "; nothing is published. To go back, commit a revert, or add --overwrite");
+  }
+
+  // Returns the results of the configurations that change, and takes note of all versions.
+  static std::vector<ConfigResult> FindChanges(std::vector<ConfigResult> results,
+                                               FolderDecision& decision) {
+    std::vector<ConfigResult> changes;
+    for (ConfigResult& result : results) {
+      decision.SetVersion(result.name, result.version);
+      if (result.changed || result.schema_changed || decision.abandoning().contains(result.name)) {
+        changes.push_back(std::move(result));
+      }
+    }
+    return changes;
   }
 
   void ShowDiffs(Tool& tool, const std::vector<ConfigResult>& changes, const ConfigUpdate& update,
@@ -416,50 +305,13 @@ class ConfigApply : public ChangingCommand {
     }
   }
 
-  int ShowAndPublish(Tool& tool, ConfigUpdate update, FolderPlan& plan,
-                     const std::set<std::string>& reverted) const {
-    std::vector<ConfigResult> changes;
-    std::size_t unchanged = 0;
-    for (ConfigResult& result : Validate(tool, update, plan)) {
-      if (!result.changed && !result.schema_changed && !reverted.contains(result.name)) {
-        for (const std::string& warning : result.warnings) Warn(warning);
-        if (result.abandoned_version != 0) Warn(result.name + ": its rollout continues");
-        ++unchanged;
-        continue;
-      }
-      changes.push_back(std::move(result));
-    }
-    if (!WantsJson(tool)) ShowDiffs(tool, changes, update, plan);
-    KeepOnlyChanges(changes, update);
-    WarnOfFormatChanges(tool, update);
-    CheckRegressions(tool, changes, update.emergency);
-    if (stages_.staged() && changes.empty()) {
-      Warn("no rollout is started, because no text has changed");
-    } else if (stages_.staged()) {
-      CheckOneRollout(changes);
-      stages_.AddStages(tool, update);
-      changes = Validate(tool, update, plan);
-    }
-    if (dry_run_ || changes.empty()) {
-      PrintWarnings(tool, update, changes);
-      if (WantsJson(tool)) return Report(tool, changes);
-      Print(changes.empty() ? fmt::format("Nothing to change: {} up to date.\n", unchanged)
-                            : fmt::format("Dry run: {} to change, {} up to date.\n", changes.size(),
-                                          unchanged));
-      return kDone;
-    }
-    if (split_) return PublishInBatches(tool, update, plan);
-    if (!stages_.staged()) return Report(tool, Apply(tool, std::move(update)));
-    const ConfigResult started = StartFolderRollout(tool.client(), update);
-    PrintWarnings(tool, update, {started});
-    return stages_.Follow(tool, started);
-  }
-
-  // Returns the results of a dry run. Fails with the validation errors of all files.
-  std::vector<ConfigResult> Validate(Tool& tool, ConfigUpdate update,
-                                     const FolderPlan& plan) const {
-    update.dry_run = true;
+  // Returns the results of a dry run, or nullopt if the store has changed since it was read. Fails
+  // with the validation errors of all files.
+  std::optional<std::vector<ConfigResult>> Validate(Tool& tool, ConfigUpdate update,
+                                                    const FolderPlan& plan) const {
     std::vector<ConfigResult> all;
+    if (update.texts.empty() && update.schemas.empty()) return all;
+    update.dry_run = true;
     std::string errors;
     for (ConfigUpdate& batch : split_ ? SplitUpdate(update, plan.stored()) : std::vector{update}) {
       auto results = ConfigStore(tool.client()).Apply(std::move(batch)).Wait();
@@ -467,6 +319,7 @@ class ConfigApply : public ChangingCommand {
         std::ranges::move(*results, std::back_inserter(all));
         continue;
       }
+      if (absl::IsAborted(results.status())) return std::nullopt;
       if (!absl::IsInvalidArgument(results.status())) FailConfig(results.status());
       errors +=
           (errors.empty() ? "" : "\n") + std::string(plan.Explained(results.status()).message());
@@ -475,17 +328,23 @@ class ConfigApply : public ChangingCommand {
     return all;
   }
 
-  // A folder keeps texts that the store has dropped on purpose, so they need a flag to return.
+  // A changed file may still have a value that the store has dropped on purpose.
   void CheckRegressions(Tool& tool, const std::vector<ConfigResult>& changes,
-                        bool emergency) const {
+                        const FolderDecision& decision) const {
+    using enum Regression::Kind;
     std::string errors;
     for (const ConfigResult& result : changes) {
-      const auto regressions = FindRegressions(tool.client(), result, emergency);
+      const auto regressions = FindRegressions(tool.client(), result, merge_.emergency);
       if (!regressions.ok()) FailConfig(regressions.status());
-      for (const auto& [kind, message] : *regressions) {
-        if (kind == Regression::Kind::kAbandoned && !allow_abandoned_) {
+      // Once the files have followed a rollback or an emergency change, a commit may undo it.
+      const std::int64_t agreed = decision.AgreedVersion(result.name);
+      for (const auto& [kind, version, message] : *regressions) {
+        const bool withdrawn = kind == kAbandoned || (kind == kRolledBack && version >= agreed);
+        if (merge_.overwrite) {
+          Warn(message);
+        } else if (withdrawn && !merge_.allow_abandoned) {
           errors += message + "; correct the folder, or add --allow-abandoned\n";
-        } else if (kind == Regression::Kind::kEmergency && !allow_undo_emergency_) {
+        } else if (kind == kEmergency && version > agreed && !merge_.allow_undo_emergency) {
           errors +=
               message + "; make that change in the folder too, or add --allow-undo-emergency\n";
         } else {
@@ -498,27 +357,81 @@ class ConfigApply : public ChangingCommand {
                   "`conclavectl config history NAME` shows the reasons.");
   }
 
-  static int PublishInBatches(Tool& tool, const ConfigUpdate& update, const FolderPlan& plan) {
-    std::vector<ConfigResult> published;
-    try {
-      for (ConfigUpdate& batch : SplitUpdate(update, plan.stored())) {
-        std::ranges::move(Apply(tool, std::move(batch)), std::back_inserter(published));
-      }
-    } catch (const Failure&) {
-      if (published.empty()) throw;
-      Report(tool, published);
-      Warn(fmt::format("only {} configurations are published; run the command again for the rest",
-                       published.size()));
-      throw;
+  static void ShowStagePlan(const StagePlan& staged) {
+    for (const auto& [document, reason] : staged.at_once) {
+      Print(fmt::format("{}: published at once, because {}\n", Visible(document), reason));
     }
-    return Report(tool, published);
+    for (const FolderRollout& rollout : staged.rollouts) {
+      Print(fmt::format("{}: rolled out in stages{}\n", Visible(rollout.name),
+                        rollout.final_schema ? ", with an interim schema until the end" : ""));
+    }
+  }
+
+  // Publishes the update, and then starts and follows the rollouts. Returns their failures.
+  std::vector<Failure> PublishAll(Tool& tool, const ConfigUpdate& update, const FolderPlan& plan,
+                                  FolderDecision& decision, StagePlan& staged,
+                                  nlohmann::json& results) const {
+    std::set<std::string> unfinished;
+    for (const FolderRollout& rollout : staged.rollouts) unfinished.insert(rollout.name);
+    std::map<std::string, std::int64_t> published;
+    std::vector<Failure> failures;
+    for (const ConfigUpdate& batch :
+         split_ ? SplitUpdate(update, plan.stored()) : std::vector{update}) {
+      if (batch.texts.empty() && batch.schemas.empty()) continue;
+      try {
+        for (const ConfigResult& result : decision.Publish(batch, unfinished)) {
+          if (result.changed) published[result.name] = result.version;
+          results.push_back(JsonOfResult(result));
+          if (staged.at_once.contains(result.name)) {
+            results.back()["at_once"] = staged.at_once.at(result.name);
+          }
+          if (!WantsJson(tool) && (result.changed || !unfinished.contains(result.name)))
+            Report(tool, result);
+        }
+      } catch (const Failure& failure) {
+        if (results.empty()) throw;
+        Warn(fmt::format("only {} configurations are published; run the command again for the rest",
+                         results.size()));
+        return {failure};
+      }
+    }
+    std::vector<FolderRollout> started;
+    for (FolderRollout& rollout : staged.rollouts) {
+      try {
+        if (published.contains(rollout.name)) {
+          const config::Reading stored = ReadStored(tool.client(), rollout.name);
+          if (VersionInForce(stored) != published[rollout.name])
+            FailConfig(config::Conflict(stored));
+          rollout.update.based_on[rollout.name] = LastChange(stored);
+        }
+        if (rollout.version == 0)
+          rollout.version = decision.Publish(rollout.update).front().version;
+        started.push_back(rollout);
+      } catch (const Failure& failure) {
+        failures.push_back(failure);
+      }
+    }
+    std::ranges::move(FollowRollouts(tool, stages_, started, results),
+                      std::back_inserter(failures));
+    return failures;
+  }
+
+  static void FailIfIncomplete(const FolderDecision& decision, std::vector<Failure> failures) {
+    for (const auto& [name, message] : decision.blocked()) {
+      failures.emplace_back(kError, Visible(message));
+    }
+    if (failures.empty()) return;
+    std::string text;
+    for (const Failure& failure : failures)
+      text += (text.empty() ? "" : "\n") + std::string(failure.what());
+    throw Failure(failures.front().status(), text, failures.front().advice());
   }
 
   bool dry_run_ = false;
   bool prune_ = false;
   bool split_ = false;
-  bool allow_abandoned_ = false;
-  bool allow_undo_emergency_ = false;
+  MergeFlags merge_;
+  std::int64_t commit_time_ = 0;
   StageFlags stages_;
   std::vector<std::string> formats_;
   std::string prefix_;

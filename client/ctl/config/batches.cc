@@ -17,9 +17,9 @@ struct BatchCost {
   std::size_t keys = 0;
 };
 
-// A text is written to its key, and as a JSON string to the log.
+// A text is written to its key, as a JSON string to the log, and as a hash to the record of apply.
 void AddTextCost(const std::string& document, const std::string& text, BatchCost& cost) {
-  cost.bytes += 2 * document.size() + text.size() + config::JsonText(text).size() + 20;
+  cost.bytes += 3 * document.size() + text.size() + config::JsonText(text).size() + 100;
   ++cost.keys;
 }
 
@@ -35,7 +35,7 @@ std::map<std::string, BatchCost> CostsOfUpdate(
   const std::size_t signature =
       config::JsonText(update.change.author + update.change.reason).size();
   for (auto& [name, cost] : costs) {
-    constexpr std::size_t kOtherKeys = 8;
+    constexpr std::size_t kOtherKeys = 10;
     cost.keys += kOtherKeys;
     cost.bytes += kOtherKeys * (name.size() + 100) + 2 * signature;
     const config::Reading& reading = stored.at(name);

@@ -15,16 +15,6 @@
 namespace conclave::ctl {
 namespace {
 
-nlohmann::json JsonOfResult(const ConfigResult& result) {
-  nlohmann::json object{
-      {"name", result.name}, {"version", result.version}, {"changed", result.changed}};
-  if (result.schema_changed) object["schema_changed"] = true;
-  if (result.changed && result.after.empty()) object["deleted"] = true;
-  if (result.restores != 0) object["restores"] = result.restores;
-  if (result.abandoned_version != 0) object["abandoned_version"] = result.abandoned_version;
-  return object;
-}
-
 std::string TextOfResult(const ConfigResult& result) {
   const std::string name = Visible(result.name);
   std::string text;
@@ -84,6 +74,16 @@ void WarnOfCombinations(const Client& client, const ConfigUpdate& update,
 }
 
 }  // namespace
+
+nlohmann::json JsonOfResult(const ConfigResult& result) {
+  nlohmann::json object{
+      {"name", result.name}, {"version", result.version}, {"changed", result.changed}};
+  if (result.schema_changed) object["schema_changed"] = true;
+  if (result.changed && result.after.empty()) object["deleted"] = true;
+  if (result.restores != 0) object["restores"] = result.restores;
+  if (result.abandoned_version != 0) object["abandoned_version"] = result.abandoned_version;
+  return object;
+}
 
 void ChangingCommand::PrintWarnings(Tool& tool, const ConfigUpdate& update,
                                     const std::vector<ConfigResult>& results) {

@@ -11,6 +11,9 @@
 
 namespace conclave::ctl {
 
+// Returns the entry of a result in JSON output.
+nlohmann::json JsonOfResult(const ConfigResult& result);
+
 class ChangingCommand : public Command {
  public:
   void AddFlags(Flags& flags) override {

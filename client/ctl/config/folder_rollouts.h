@@ -1,24 +1,40 @@
-// Starts the rollouts of `config apply`, and compares a folder with the rollouts in progress.
-// One thread. The functions throw Failure.
+// Divides the changes of `config apply --stages` into rollouts, and changes that are published at
+// once because no reader could try them. One thread. The functions throw Failure.
 #pragma once
 
+#include <map>
 #include <optional>
+#include <string>
+#include <vector>
 
+#include "client/ctl/config/stage_flags.h"
 #include "client/documents/store/reading.h"
-#include "conclave/client.h"
 #include "conclave/config_store.h"
 
 namespace conclave::ctl {
 
-// Commits an update that has stages, and records that its rollout comes from a folder.
-ConfigResult StartFolderRollout(const Client& client, ConfigUpdate update);
+struct FolderRollout {
+  std::string name = {};
+  ConfigUpdate update = {};  // empty if the rollout is running already
+  std::int64_t version = 0;  // known once it has started
+  // Replaces the interim schema after the rollout has completed.
+  std::optional<std::string> final_schema = {};
+};
 
-// Returns true if a folder has started the rollout of `stored`, and `update` takes its change back.
-bool RevertsFolderRollout(const config::Reading& stored, const ConfigUpdate& update);
+struct StagePlan {
+  std::vector<FolderRollout> rollouts = {};
+  std::map<std::string, std::string> at_once = {};  // the reason, by document or layer
+};
 
-// If `update` has the texts that are being rolled out for `stored`, replaces them with the texts in
-// force and returns the stage. The rest of the update can then be validated without a conflict.
-std::optional<config::Stage> TakeRepeatedRollout(const config::Reading& stored,
-                                                 ConfigUpdate& update);
+// Moves the texts that readers can try out of `update`, and leaves what must be published first.
+// `changes` are the results of its dry run.
+StagePlan PlanStages(Tool& tool, const StageFlags& stages, const std::vector<ConfigResult>& changes,
+                     const std::map<std::string, config::Reading>& stored, ConfigUpdate& update);
+
+// Blocks until all rollouts have ended or stopped, and sets their final schemas. Appends the
+// results for JSON output to `results`. Returns the failures.
+std::vector<Failure> FollowRollouts(Tool& tool, const StageFlags& stages,
+                                    const std::vector<FolderRollout>& rollouts,
+                                    nlohmann::json& results);
 
 }  // namespace conclave::ctl

@@ -24,7 +24,7 @@ std::vector<ConfigPermission> PermissionsFor(const std::string& key_namespace,
                                              bool writer) {
   std::vector<ConfigPermission> permissions;
   for (const auto key_of : {config::DocumentKey, config::SchemaKey, config::FormatKey,
-                            config::StageKey, config::LogKey}) {
+                            config::StageKey, config::LogKey, config::AppliedKey}) {
     const std::string key = key_namespace + key_of(name);
     permissions.push_back({prefix ? Keys::Prefix(key) : Keys(key), writer});
   }

@@ -193,11 +193,12 @@ class RegressionSearch {
     pointers.merge(PointersOfPlaces(result_.before, document, format_before_, places));
     const std::string where = pointers.empty() ? "" : " (" + config::ShortList(pointers) + ")";
     if (kind == Regression::Kind::kEmergency) {
-      return {kind, fmt::format("{} undoes the emergency change of version {}{}{}", document,
-                                version.number,
-                                version.author.empty() ? "" : " by " + version.author, where)};
+      return {
+          kind, version.number,
+          fmt::format("{} undoes the emergency change of version {}{}{}", document, version.number,
+                      version.author.empty() ? "" : " by " + version.author, where)};
     }
-    return {kind,
+    return {kind, version.number,
             fmt::format("{} repeats {} change of version {}{}, {}", document,
                         kind == Regression::Kind::kPartlyAbandoned ? "a part of the" : "the",
                         version.number, where,

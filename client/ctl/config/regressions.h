@@ -29,6 +29,7 @@ struct Regression {
     kEmergency,        // it changes a value that an emergency change has set
   };
   Kind kind = Kind::kAbandoned;
+  std::int64_t version = 0;  // the abandoned, rolled-back or emergency version
   std::string message = {};  // names keys and versions, but no values
 };
 

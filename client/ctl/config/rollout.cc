@@ -73,40 +73,6 @@ class RolloutTable {
   LiveText text_{LiveText::Place::kInline};
 };
 
-// Asks the cluster to advance the rollout, also after this process has exited. Returns false, after
-// a warning, if only this process will.
-bool HandOverToCluster(Tool& tool, const std::string& name, const ConfigRolloutOptions& options) {
-  constexpr std::string_view kMethod = "/conclavepb.Rollouts/Resume";
-  constexpr int kAttempts = 4;
-  wire::ConfigurationResumeRequest request;
-  request.set_name(name);
-  request.set_version(options.version);
-  request.set_force(options.force);
-  if (options.wait.has_value()) request.set_wait_ms(options.wait->count());
-  request.set_key_prefix(NamespaceOf(tool.client()).prefix());
-  absl::StatusOr<wire::ConfigurationResumeResponse> response;
-  for (int attempt = 1;; ++attempt) {
-    response = Tool::Parse<wire::ConfigurationResumeResponse>(
-        kMethod, tool.client().Call(kMethod, request.SerializeAsString()).Wait());
-    if (attempt == kAttempts || !core::IsTemporary(response.status())) break;
-    std::this_thread::sleep_for(attempt * core::PauseAfter(response.status()));
-  }
-  if (response.ok() && response->running()) return true;
-  // Another controller has already ended the rollout.
-  if (absl::IsFailedPrecondition(response.status())) return false;
-  std::string cause = "its leader has not taken it over, and may run an earlier release";
-  if (absl::IsUnimplemented(response.status())) {
-    cause = "the server is etcd or an earlier release";
-  } else if (!response.ok()) {
-    cause = Tool::TextOf(response.status());
-  }
-  Warn(
-      fmt::format("the cluster does not advance this rollout: {}. It advances only while this "
-                  "command or `config conduct` runs",
-                  cause));
-  return false;
-}
-
 // Records the reason, which makes the cluster stop too. The cluster's own time limit starts again
 // at each change of leader.
 void MarkStopped(const Client& client, const std::string& name, std::int64_t version,
@@ -292,7 +258,40 @@ std::string RolloutAdvice(const std::string& name) {
       name);
 }
 
-int FollowRollout(Tool& tool, const std::string& name, ConfigRolloutOptions options, bool joins) {
+bool HandOverToCluster(Tool& tool, const std::string& name, const ConfigRolloutOptions& options) {
+  constexpr std::string_view kMethod = "/conclavepb.Rollouts/Resume";
+  constexpr int kAttempts = 4;
+  wire::ConfigurationResumeRequest request;
+  request.set_name(name);
+  request.set_version(options.version);
+  request.set_force(options.force);
+  if (options.wait.has_value()) request.set_wait_ms(options.wait->count());
+  request.set_key_prefix(NamespaceOf(tool.client()).prefix());
+  absl::StatusOr<wire::ConfigurationResumeResponse> response;
+  for (int attempt = 1;; ++attempt) {
+    response = Tool::Parse<wire::ConfigurationResumeResponse>(
+        kMethod, tool.client().Call(kMethod, request.SerializeAsString()).Wait());
+    if (attempt == kAttempts || !core::IsTemporary(response.status())) break;
+    std::this_thread::sleep_for(attempt * core::PauseAfter(response.status()));
+  }
+  if (response.ok() && response->running()) return true;
+  // Another controller has already ended the rollout.
+  if (absl::IsFailedPrecondition(response.status())) return false;
+  std::string cause = "its leader has not taken it over, and may run an earlier release";
+  if (absl::IsUnimplemented(response.status())) {
+    cause = "the server is etcd or an earlier release";
+  } else if (!response.ok()) {
+    cause = Tool::TextOf(response.status());
+  }
+  Warn(
+      fmt::format("the cluster does not advance this rollout: {}. It advances only while this "
+                  "command or `config conduct` runs",
+                  cause));
+  return false;
+}
+
+int FollowRollout(Tool& tool, const std::string& name, ConfigRolloutOptions options, bool joins,
+                  nlohmann::json* results) {
   const bool wants_json = WantsJson(tool);
   const std::int64_t version = options.version;
   const Signals signals;
@@ -325,7 +324,11 @@ int FollowRollout(Tool& tool, const std::string& name, ConfigRolloutOptions opti
     result["rollout"] = stopped ? "stopped" : reason.empty() ? "completed" : "abandoned";
     if (continues) result["rollout"] = "running";
     if (!reason.empty()) result["reason"] = reason;
-    PrintJson(nlohmann::json::array({result}));
+    if (results != nullptr) {
+      results->push_back(result);
+    } else {
+      PrintJson(nlohmann::json::array({result}));
+    }
   }
   if (continues) {
     throw Failure(

@@ -118,14 +118,18 @@ void StageFlags::Check() const {
 void StageFlags::AddStages(Tool& tool, ConfigUpdate& update) const {
   if (!staged()) return;
   update.change.steps = Steps();
-  update.force = rollout_.force();
+  update.force = update.force || rollout_.force();
   if (!update.force) CheckReaders(tool, update);
 }
 
-int StageFlags::Follow(Tool& tool, const ConfigResult& result, bool joins) const {
+int StageFlags::Follow(Tool& tool, const ConfigResult& result) const {
+  return FollowRollout(tool, result.name, OptionsFor(result.version));
+}
+
+ConfigRolloutOptions StageFlags::OptionsFor(std::int64_t version) const {
   ConfigRolloutOptions options = rollout_.Options();
-  options.version = result.version;
-  return FollowRollout(tool, result.name, std::move(options), joins);
+  options.version = version;
+  return options;
 }
 
 ConfigSteps StageFlags::Steps() const {

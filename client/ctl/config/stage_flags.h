@@ -16,13 +16,16 @@ class StageFlags {
   void Add(Flags& flags);
   // Returns true if --stages is given.
   bool staged() const;
+  bool force() const { return rollout_.force(); }
   // Rejects flags that are invalid or would have no effect.
   void Check() const;
   // Adds the stages, if there are any, to an update of one configuration. Fails if no running
   // instance could try a part of the change.
   void AddStages(Tool& tool, ConfigUpdate& update) const;
   // Follows the rollout that a staged update has started, as FollowRollout does.
-  int Follow(Tool& tool, const ConfigResult& result, bool joins = false) const;
+  int Follow(Tool& tool, const ConfigResult& result) const;
+  // Returns the options with which to follow the rollout of a version.
+  ConfigRolloutOptions OptionsFor(std::int64_t version) const;
 
  private:
   ConfigSteps Steps() const;

@@ -5,6 +5,8 @@
 
 #include <utility>
 
+#include "client/config/core_backend.h"
+#include "client/core/runtime.h"
 #include "client/ctl/config/texts.h"
 #include "client/documents/keys.h"
 #include "client/documents/schema/similar.h"
@@ -28,6 +30,12 @@ void AddText(KeyValue pair, config::Reading& reading) {
   }
   const std::string layer = config::SplitLayer(pair.key).layer;
   reading.layers[layer] = std::move(pair);
+}
+
+Co<absl::StatusOr<config::Reading>> ReadThrough(config::CoreBackend backend, std::string name) {
+  auto read = config::ReadAllLayers(backend, std::move(name));
+  auto reading = co_await read;
+  co_return reading;
 }
 
 }  // namespace
@@ -60,34 +68,12 @@ std::map<std::string, config::Reading> ListConfigurations(const Client& client,
 
 config::Reading ReadStored(const Client& client, const std::string& name) {
   if (const absl::Status status = config::CheckName(name); !status.ok()) FailConfig(status);
-  const std::vector<Keys> keys{config::DocumentKey(name), Keys::Prefix(config::LayersPrefix(name)),
-                               config::SchemaKey(name), config::LogKey(name),
-                               config::StageKey(name)};
-  Txn txn;
-  for (const Keys& each : keys) txn.Then(GetOp(each));
-  absl::StatusOr<TxnResult> result = client.Commit(std::move(txn)).Wait();
-  if (absl::IsPermissionDenied(result.status())) {
-    for (const Keys& each : keys) {
-      const absl::Status status = client.List(each, {.count_only = true}).Wait().status();
-      if (!status.ok()) FailToRead(each, status);
-    }
-  }
-  if (!result.ok()) FailConfig(result.status());
-  config::Reading reading{.name = name, .revision = result->revision};
-  for (OpResult& listing : result->results) {
-    for (KeyValue& pair : std::get<Listing>(listing).pairs) {
-      if (pair.key == config::SchemaKey(name)) {
-        reading.schema = std::move(pair);
-      } else if (pair.key == config::LogKey(name)) {
-        reading.log = std::move(pair);
-      } else if (pair.key == config::StageKey(name)) {
-        reading.stage = std::move(pair);
-      } else {
-        AddText(std::move(pair), reading);
-      }
-    }
-  }
-  return reading;
+  const auto start = [name, timeout = client.timeout()](core::Core& core) {
+    return ReadThrough(config::CoreBackend(&core, timeout), name);
+  };
+  absl::StatusOr<config::Reading> reading = client.runtime()->Run<config::Reading>(start).Wait();
+  if (!reading.ok()) FailConfig(reading.status());
+  return *std::move(reading);
 }
 
 ConfigLogEntry ReadVersion(const Client& client, const std::string& name, std::int64_t number) {

@@ -22,8 +22,8 @@ std::vector<KeyValue> ListStored(const Client& client, const Keys& keys, ListOpt
 std::map<std::string, config::Reading> ListConfigurations(const Client& client,
                                                           const std::string& prefix);
 
-// Returns the document, layers, schema, stage and version number of a configuration, which need
-// not exist.
+// Returns the document, layers, format, schema, stage and version number of a configuration, which
+// need not exist.
 config::Reading ReadStored(const Client& client, const std::string& name);
 
 // Returns one entry of the log, which must exist.

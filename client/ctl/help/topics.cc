@@ -51,6 +51,7 @@ constexpr std::pair<std::string_view, std::string_view> kCommandExamples[] = {
     {"config apply", "conclavectl config apply settings/ --dry-run"},
     {"config apply", "conclavectl config apply settings/ -m 'release 42'"},
     {"config apply", "conclavectl config apply settings/ --stages 10,50 --bake 10m"},
+    {"config apply", "conclavectl config apply settings/ --overwrite -m 'the incident is over'"},
     {"config list", "conclavectl config list"},
     {"config delete", "conclavectl config delete checkout@eu -m 'same limit everywhere'"},
     {"config grant",

@@ -97,8 +97,7 @@ std::optional<Receipt> ReceiptOf(const Drafts& drafts) {
   return std::nullopt;
 }
 
-absl::StatusOr<Txn> TxnOf(const Drafts& drafts) {
-  Txn txn;
+absl::StatusOr<Txn> TxnOf(const Drafts& drafts, Txn txn) {
   std::vector<const Reading*> readings;
   for (const VersionDraft& draft : drafts) {
     // An unchanged configuration is part of the update too: it must still be unchanged.
@@ -231,7 +230,7 @@ Co<absl::StatusOr<ConfigLogEntry>> PreviousTarget(Backend& backend, const Readin
 }  // namespace
 
 Co<absl::StatusOr<std::vector<ConfigResult>>> Publish(Backend& backend, ConfigUpdate update,
-                                                      std::int64_t restores) {
+                                                      std::int64_t restores, Txn with) {
   if (absl::Status status = CheckUpdate(update); !status.ok()) co_return status;
   Origin origin{.time = TimeText(backend.WallMilliseconds()), .restores = restores};
   if (!update.dry_run) {
@@ -245,7 +244,7 @@ Co<absl::StatusOr<std::vector<ConfigResult>>> Publish(Backend& backend, ConfigUp
     Co<absl::StatusOr<Drafts>> prepare = Prepare(backend, shared, origin);
     absl::StatusOr<Drafts> drafts = co_await prepare;
     if (!drafts.ok()) co_return drafts.status();
-    absl::StatusOr<Txn> txn = TxnOf(*drafts);
+    absl::StatusOr<Txn> txn = TxnOf(*drafts, with);
     if (!txn.ok()) co_return txn.status();
     if (shared->dry_run || txn->then_ops().empty()) co_return ResultsOf(*std::move(drafts));
     Co<absl::StatusOr<bool>> commit = CommitDrafts(backend, *drafts, *std::move(txn));
@@ -256,7 +255,8 @@ Co<absl::StatusOr<std::vector<ConfigResult>>> Publish(Backend& backend, ConfigUp
     const absl::Status conflict = co_await find;
     if (!conflict.ok()) co_return conflict;
   }
-  co_return absl::AbortedError("other configurations keep changing during the publish: try again");
+  co_return absl::AbortedError(
+      "other commands keep changing configurations during the publish: try again");
 }
 
 Co<absl::StatusOr<ConfigResult>> Rollback(Backend& backend, std::string name, std::int64_t version,

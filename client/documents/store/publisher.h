@@ -13,9 +13,10 @@
 namespace conclave::config {
 
 // Returns one result for each configuration that the update names, in the order of their names.
-// `restores` is the version whose texts a rollback publishes again.
+// `restores` is the version whose texts a rollback publishes again. The conditions and operations
+// of `with` join the transaction. There is room for one condition.
 Co<absl::StatusOr<std::vector<ConfigResult>>> Publish(Backend& backend, ConfigUpdate update,
-                                                      std::int64_t restores = 0);
+                                                      std::int64_t restores = 0, Txn with = {});
 
 struct RollbackOptions {
   bool dry_run = false;
