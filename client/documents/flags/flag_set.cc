@@ -106,6 +106,12 @@ absl::Status NoVariant(std::string_view name, const Variants& variants, const Pl
                                  config::SuggestionFor(name, names)));
 }
 
+// Returns true for the format of AWS AppConfig, which has the state of each flag under "values".
+bool IsAppConfig(const Json& document, const Json& flag) {
+  return flag.is_object() && !flag.contains("variants") && document.contains("values") &&
+         document.contains("version");
+}
+
 // The text by which a result names a variant: true names "true".
 std::optional<std::string> VariantOf(const FlagValue& result) {
   const bool is_name = result.As<FlagValue::List>() == nullptr && TypeOf(result) != "object";
@@ -137,6 +143,11 @@ absl::StatusOr<FlagSet> FlagSet::Parse(const Json& document) {
   for (const auto& [name, json] : flags->items()) {
     const Place place(all, name);
     if (name.empty()) return place.Fault("a flag must have a name");
+    if (IsAppConfig(document, json)) {
+      return place.Fault(
+          "the document is in AWS AppConfig's format, but flags must be in flagd's; write each as "
+          R"({"state": "ENABLED", "variants": {"on": true, "off": false}, "defaultVariant": "on"})");
+    }
     absl::StatusOr<Flag> flag = ParseFlag(json, place, &compiler, &results);
     if (!flag.ok()) return flag.status();
     flag->definition = std::hash<Json>()({shared, json});

@@ -28,6 +28,14 @@ std::string FaultOfRule(const std::string& targeting) {
   return fault.starts_with(place) ? fault.substr(place.size()) : fault;
 }
 
+TEST(FlagSetTest, NamesTheFormatOfAppConfig) {
+  EXPECT_THAT(FaultOf(R"({"version": "1", "flags": {"f": {"name": "f"}},
+                          "values": {"f": {"enabled": true}}})"),
+              HasSubstr("AWS AppConfig's format, but flags must be in flagd's"));
+  EXPECT_EQ(FaultOf(R"({"version": "1", "flags": {"f": {"variants": {"a": 1}}}, "values": {}})"),
+            "");
+}
+
 TEST(FlagSetTest, RefusesWhatIsNoFlagd) {
   const std::vector<std::pair<std::string, std::string>> cases = {
       {"[]", ": must be an object"},
