@@ -17,6 +17,7 @@
 #include "client/documents/store/tally.h"
 #include "client/documents/text/document.h"
 #include "client/documents/text/format.h"
+#include "client/documents/text/overrides.h"
 
 namespace conclave::ctl {
 namespace {
@@ -141,33 +142,44 @@ std::size_t ExistingPart(const json& value, const std::string& pointer) {
 }
 
 void WarnOfOverridingLayers(const ConfigResult& result, const std::string& pointer) {
-  std::set<std::string> layers;
-  for (const std::string& layer : LayerNamesOf(result.after, result.name)) {
-    const std::optional<json> patch =
-        ParsedText(result.after, result.name + "@" + layer, result.format);
-    if (!patch) continue;
-    // A layer replaces everything but objects as a whole.
-    const json::json_pointer part(pointer.substr(0, ExistingPart(*patch, pointer)));
-    if (!patch->at(part).is_object()) layers.insert(layer);
+  const std::set<std::string> layers =
+      config::LayerPatches(result.after, result.format).Overriding(pointer);
+  if (!layers.empty()) Warn(config::OverrideWarning(pointer, config::ShortList(layers)));
+}
+
+// Returns the text that a document has after the results, or nullopt if it is missing or cannot be
+// read.
+std::optional<std::string> TextAfter(const Client& client, const std::vector<ConfigResult>& results,
+                                     const std::string& name) {
+  if (const auto result = std::ranges::find(results, name, &ConfigResult::name);
+      result != results.end()) {
+    if (!result->after.contains(name)) return std::nullopt;
+    return result->after.at(name);
   }
-  if (layers.empty()) return;
-  Warn(fmt::format("the change does not reach instances with a layer that overrides {}: {}",
-                   pointer.empty() ? "the text" : pointer, config::ShortList(layers)));
+  const auto stored = client.List(config::DocumentKey(name)).Wait();
+  if (!stored.ok() || stored->pairs.empty()) return std::nullopt;
+  return stored->pairs.front().value;
 }
 
 // Spring merges application-prod.yml into application.yml, which Conclave does only for a layer.
-void WarnOfProfileFile(const std::string& name) {
+// The file is no profile if there is no application.yml, or if that imports it by name.
+void WarnOfProfileFile(const Client& client, const std::vector<ConfigResult>& results,
+                       const std::string& name) {
   constexpr std::string_view kStart = "application-";
-  const std::size_t file = name.rfind('/') + 1;
+  const std::string folder = name.substr(0, name.rfind('/') + 1);
+  const std::string file = name.substr(folder.size());
   const std::string_view format = config::FormatOfExtension(name);
-  if (!name.substr(file).starts_with(kStart)) return;
+  if (!file.starts_with(kStart)) return;
   if (format != config::kYamlFormat && format != config::kPropertiesFormat) return;
-  std::string layer = name.substr(file);
+  const std::string base = folder + "application" + file.substr(file.rfind('.'));
+  const std::optional<std::string> text = TextAfter(client, results, base);
+  if (!text.has_value() || text->find(file) != std::string::npos) return;
+  std::string layer = file;
   layer[kStart.size() - 1] = '@';
   Warn(
       fmt::format("{} is named like a Spring profile, but becomes a separate configuration; for a "
-                  "layer, name the file {}",
-                  name, layer));
+                  "layer of {}, name the file {}",
+                  name, base, layer));
 }
 
 }  // namespace
@@ -181,7 +193,7 @@ void WarnOfLikelyMistakes(const Client& client, const ConfigUpdate& update,
     if (!result.changed) continue;
     for (const auto& [document, text] : result.after) WarnOfLostContent(result, document);
     WarnOfLayers(client, result, update.force);
-    if (result.before.empty()) WarnOfProfileFile(result.name);
+    if (result.before.empty()) WarnOfProfileFile(client, results, result.name);
     if (!result.before.empty() || ++checked > kNewNamesCheckedMax) continue;
     if (!names) {
       names = NamesToSuggest(client, result.name);

@@ -68,10 +68,16 @@ class WarningsTest(commands_test.StoreTest):
         self.publish("app.properties", "a=1")
         self.assertIn("is read as properties, not as yaml", self.config("publish", "app.properties=" + self.file("app.yaml", "a: 2")))
         self.assertIn("from properties to text", self.publish("app.properties", "a=1", "--format", "text"))
-        self.assertIn("name the file application@prod.yml", self.publish("application-prod.yml", "a: 1"))
         self.assertIn("not a schema", self.publish("web.schema.json", {}))
         self.assertIn("no keyword", self.config("schema", "app.properties", self.file("values.json", {"port": 1})))
         self.assertIn("named like a layer", self.config("publish", "db=" + self.file("db@eu.json", {})))
+
+    def test_warns_about_a_profile_file_only_beside_its_document(self):
+        self.assertNotIn("Spring profile", self.publish("application-common.yml", "a: 1"))
+        base = self.file("application.yml", "spring.config.import: application-db.yml")
+        self.assertIn("name the file application@test.yml", self.publish("application-test.yml", "a: 1", base))
+        self.assertIn("name the file application@prod.yml", self.publish("application-prod.yml", "a: 1"))
+        self.assertNotIn("Spring profile", self.publish("application-db.yml", "a: 1"))
 
     def test_set_warns_about_new_keys_layers_and_overrides(self):
         self.publish("app.json", {"db": {"port": 1, "host": "a"}, "list": []}, self.file("app@prod.json", {"db": {"host": "b"}}))
