@@ -64,9 +64,10 @@ class Secrets {
   // Returns an error of ParseDocument without the parts that quote the document.
   std::string MaskSyntaxError(std::string_view message) const;
 
- private:
+  // Returns a finder for the schemas, which must not outlive this object.
   SecretFinder Finder() const;
 
+ private:
   std::vector<Schema> schemas_;  // each marks something
   bool marks_all_ = false;
 };
