@@ -18,6 +18,7 @@ conclave_library(conclave_api
   APART
     locks/place_in_queue.cc maintenance/snapshot_service.cc maintenance/cluster_service.cc maintenance/maintenance_service.cc
     locks/observation.cc kv/usage_service.cc configuration/configuration_masking.cc kv/znode_service.cc locks/blocking_keys.cc
+    configuration/configuration_editing.cc configuration/flag_listing.cc
   APART  # these use the client's Txn, which other sources have as a function
     configuration/configuration_service.cc configuration/rollout_backend.cc configuration/rollout_handover.cc configuration/rollout_run.cc
     configuration/rollout_supervisor.cc configuration/rollout_watch.cc configuration/staged_rollouts.cc
@@ -36,7 +37,7 @@ conclave_test(conclave_api_test
     kv/kv_service_test.cc common/leader_guard_test.cc leases/lease_keeper_test.cc maintenance/maintenance_service_test.cc
     maintenance/member_statuses_test.cc maintenance/probes_test.cc kv/watch_service_test.cc auth/auth_service_test.cc
     configuration/configuration_backend_test.cc maintenance/downgrade_test.cc locks/election_service_test.cc locks/lock_service_test.cc
-    maintenance/snapshot_service_test.cc configuration/flag_cache_test.cc common/stream_admission_test.cc
+    maintenance/snapshot_service_test.cc configuration/flag_cache_test.cc configuration/flag_listing_test.cc common/stream_admission_test.cc
   APART leases/lease_limit_test.cc leases/lease_service_test.cc common/audited_call_test.cc kv/txn_reply_test.cc
   APART common/range_reply_test.cc maintenance/revision_service_test.cc
   APART common/request_identity_test.cc configuration/rollout_service_test.cc

@@ -31,6 +31,7 @@ constexpr char kContentPolicy[] =
 // What a page may still ask for when the console is read-only.
 constexpr std::string_view kReads[] = {
     "/conclavepb.Configuration/Check",
+    "/conclavepb.Configuration/Flags",
     "/conclavepb.Configuration/Get",
     "/conclavepb.Configuration/History",
     "/conclavepb.Configuration/Instances",

@@ -7,10 +7,12 @@
 #include <vector>
 
 #include "client/documents/json_text.h"
+#include "client/documents/schema/secret_edits.h"
 #include "client/documents/schema/secrets.h"
 #include "client/documents/store/background.h"
 #include "client/documents/text/document.h"
 #include "fmt/format.h"
+#include "server/api/configuration/configuration_messages.h"
 
 namespace conclave::server {
 
@@ -41,7 +43,14 @@ absl::StatusOr<conclavepb::ConfigurationMaskResponse> MaskTexts(
   const config::Secrets secrets(request.schema());
   std::map<std::string, std::string> before(request.before().begin(), request.before().end());
   std::map<std::string, std::string> after(request.after().begin(), request.after().end());
-  secrets.MaskChange(before, request.before_format(), after, request.after_format());
+  if (!request.numbered()) {
+    secrets.MaskChange(before, request.before_format(), after, request.after_format());
+  } else if (before.empty() && after.size() == 1) {
+    auto& [name, text] = *after.begin();
+    text = config::MaskForEditing(secrets, {name, request.after_format(), text});
+  } else {
+    return absl::InvalidArgumentError("numbered takes one text in after, and none in before");
+  }
   conclavepb::ConfigurationMaskResponse response;
   response.set_has_secrets(!secrets.empty());
   response.mutable_before()->insert(before.begin(), before.end());
@@ -50,6 +59,21 @@ absl::StatusOr<conclavepb::ConfigurationMaskResponse> MaskTexts(
   absl::StatusOr<std::string> value = MaskedValue(secrets, request);
   if (!value.ok()) return value.status();
   response.set_value(*std::move(value));
+  return response;
+}
+
+absl::StatusOr<conclavepb::ConfigurationUnmaskResponse> UnmaskText(
+    const conclavepb::ConfigurationUnmaskRequest& request) {
+  absl::StatusOr<std::string> text = config::UnmaskEdited(
+      config::Secrets(request.schema()), {request.name(), request.format(), request.original()},
+      request.edited());
+  conclavepb::ConfigurationUnmaskResponse response;
+  if (text.ok()) {
+    response.set_text(*std::move(text));
+  } else {
+    *response.mutable_fault() = ToMessage(
+        config::Fault{.document = request.name(), .message = std::string(text.status().message())});
+  }
   return response;
 }
 
@@ -67,6 +91,18 @@ Co<absl::StatusOr<conclavepb::ConfigurationMaskResponse>> MaskConfiguration(
   auto mask = config::InBackground<conclavepb::ConfigurationMaskResponse>(
       backend, [wanted = std::move(request)] { return MaskTexts(wanted); });
   absl::StatusOr<conclavepb::ConfigurationMaskResponse> response = co_await mask;
+  co_return response;
+}
+
+Co<absl::StatusOr<conclavepb::ConfigurationUnmaskResponse>> UnmaskConfiguration(
+    config::Backend& backend, conclavepb::ConfigurationUnmaskRequest request) {
+  if (const size_t bytes = request.ByteSizeLong(); bytes > kMaskedBytesMax) {
+    co_return absl::InvalidArgumentError(
+        fmt::format("cannot unmask texts with {} bytes; the limit is {}", bytes, kMaskedBytesMax));
+  }
+  auto unmask = config::InBackground<conclavepb::ConfigurationUnmaskResponse>(
+      backend, [wanted = std::move(request)] { return UnmaskText(wanted); });
+  absl::StatusOr<conclavepb::ConfigurationUnmaskResponse> response = co_await unmask;
   co_return response;
 }
 

@@ -1,5 +1,5 @@
-// The method Mask of the Configuration service: prepares texts for display, with the code that
-// conclavectl uses (client/documents/schema/secrets.h).
+// The methods Mask and Unmask of the Configuration service: prepare texts for display with the code
+// that conclavectl uses (client/documents/schema/secrets.h), and restore them after an edit.
 #pragma once
 
 #include "absl/status/statusor.h"
@@ -12,5 +12,9 @@ namespace conclave::server {
 // value is not JSON.
 Co<absl::StatusOr<conclavepb::ConfigurationMaskResponse>> MaskConfiguration(
     config::Backend& backend, conclavepb::ConfigurationMaskRequest request);
+
+// Unmasks in the background, and reads no key. InvalidArgument: the request exceeds a limit.
+Co<absl::StatusOr<conclavepb::ConfigurationUnmaskResponse>> UnmaskConfiguration(
+    config::Backend& backend, conclavepb::ConfigurationUnmaskRequest request);
 
 }  // namespace conclave::server

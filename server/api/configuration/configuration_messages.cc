@@ -204,6 +204,8 @@ conclavepb::ConfigurationInstancesResponse ToMessage(const config::Reports& repo
     added.set_state(report.state);
     added.set_reason(ValidUtf8(report.reason));
     CopyTexts(report.labels, *added.mutable_labels());
+    added.set_health_check(report.health_check);
+    added.set_trouble(ValidUtf8(report.trouble));
     if (!report.layers.has_value()) continue;
     for (const std::string& layer : *report.layers) added.add_layers(layer);
   }

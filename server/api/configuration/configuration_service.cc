@@ -1,15 +1,18 @@
 // The Configuration and Rollouts services: read, validate and publish configurations with the
 // client library's code (configuration_backend.h). Parsing and validation run in the background.
 #include <cstddef>
+#include <map>
 #include <memory>
 #include <optional>
 #include <set>
 #include <string>
+#include <string_view>
 #include <type_traits>
 #include <utility>
 #include <vector>
 
 #include "client/documents/check/merged.h"
+#include "client/documents/schema/secrets.h"
 #include "client/documents/store/background.h"
 #include "client/documents/store/controller.h"
 #include "client/documents/store/history.h"
@@ -17,13 +20,18 @@
 #include "client/documents/store/publisher.h"
 #include "client/documents/store/queries.h"
 #include "client/documents/store/rollout_state.h"
+#include "client/documents/store/tally.h"
+#include "client/documents/text/document.h"
+#include "client/documents/text/overrides.h"
 #include "fmt/format.h"
 #include "kvstore/errors.h"
 #include "kvstore/restored_revision.h"
 #include "server/api/common/service.h"
 #include "server/api/configuration/configuration_backend.h"
+#include "server/api/configuration/configuration_editing.h"
 #include "server/api/configuration/configuration_masking.h"
 #include "server/api/configuration/configuration_messages.h"
+#include "server/api/configuration/flag_listing.h"
 #include "server/api/configuration/rollout_backend.h"
 #include "server/api/configuration/rollout_handover.h"
 
@@ -35,6 +43,16 @@ inline conclave::server::Policy PolicyOf(const ConfigurationResumeRequest&) {
 }
 inline conclave::server::Policy PolicyOf(const ConfigurationRolloutStatusRequest&) {
   return {.access = conclave::server::Access::kUser};
+}
+// These look only at the request, as Check does.
+inline conclave::server::Policy PolicyOf(const ConfigurationUnmaskRequest&) {
+  return {.access = conclave::server::Access::kUser, .learner = true, .fenced = true};
+}
+inline conclave::server::Policy PolicyOf(const ConfigurationEditRequest&) {
+  return {.access = conclave::server::Access::kUser, .learner = true, .fenced = true};
+}
+inline conclave::server::Policy PolicyOf(const ConfigurationFlagsRequest&) {
+  return {.access = conclave::server::Access::kUser, .learner = true, .fenced = true};
 }
 
 }  // namespace conclavepb
@@ -100,6 +118,32 @@ size_t SizeOf(const ConfigurationCheckRequest& request) {
   return size;
 }
 
+// Warns of the changes to the document that a layer overrides, as `conclavectl config set` does.
+void WarnOfOverrides(const ConfigurationCheckRequest& request,
+                     ConfigurationCheckResponse& response) {
+  constexpr size_t kWarningsMax = 10;
+  const std::string& name = request.name();
+  std::map<std::string, std::string> layers;
+  for (const auto& layer : request.layers()) layers[name + "@" + layer.name()] = layer.text();
+  if (layers.empty() || request.previous_document() == request.document()) return;
+  const auto before = config::ParseDocument(name, request.previous_document(), response.format());
+  const auto after = config::ParseDocument(name, request.document(), response.format());
+  if (!before.ok() || !after.ok()) return;
+  const config::LayerPatches patches(layers, response.format());
+  config::Secrets secrets;
+  if (request.has_schema() && !request.show_secrets()) secrets.AddSchema(request.schema());
+  for (const std::string& pointer :
+       patches.OverriddenChanges(before->value, after->value, kWarningsMax)) {
+    // The keys within a secret are secret too.
+    const bool hidden = secrets.Covers(std::string_view(pointer).substr(0, pointer.rfind('/')));
+    *response.add_warnings() = ToMessage(config::Fault{
+        .document = name,
+        .line = after->LineOf(pointer),
+        .message = config::OverrideWarning(hidden ? "a part of a secret" : pointer,
+                                           config::ShortList(patches.Overriding(pointer)))});
+  }
+}
+
 // On any thread.
 absl::StatusOr<ConfigurationCheckResponse> CheckTexts(const ConfigurationCheckRequest& request) {
   ConfigurationCheckResponse response;
@@ -125,7 +169,9 @@ absl::StatusOr<ConfigurationCheckResponse> CheckTexts(const ConfigurationCheckRe
   for (const config::Fault& fault : findings.faults) *response.add_faults() = ToMessage(fault);
   for (const config::Fault& fault : findings.warnings) *response.add_warnings() = ToMessage(fault);
   response.set_format(preview->format);
-  if (response.faults().empty()) response.set_value(preview->value);
+  if (!response.faults().empty()) return response;
+  response.set_value(preview->value);
+  if (request.has_previous_document()) WarnOfOverrides(request, response);
   return response;
 }
 
@@ -155,11 +201,15 @@ absl::StatusOr<ConfigurationGetResponse> Describe(const config::Reading& reading
   if (!reading.document.has_value() && !request.allow_missing()) {
     return absl::NotFoundError("there is no document " + reading.name);
   }
-  if (request.skip_value() || !reading.document.has_value()) return ToMessage(reading, {});
+  if (!reading.document.has_value()) return ToMessage(reading, {});
   const absl::StatusOr<config::Preview> preview =
-      config::PreviewStored(reading, {request.layers().begin(), request.layers().end()});
+      request.skip_value()
+          ? config::Preview{}
+          : config::PreviewStored(reading, {request.layers().begin(), request.layers().end()});
   if (!preview.ok()) return preview.status();
-  return ToMessage(reading, *preview);
+  ConfigurationGetResponse response = ToMessage(reading, *preview);
+  response.set_feature_flags(HoldsFlags(reading.name, reading.document->value, response.format()));
+  return response;
 }
 
 Co<absl::StatusOr<ConfigurationGetResponse>> Get(Backend& backend,
@@ -401,6 +451,9 @@ void AddConfigurationService(DispatchTable& table, const ApiContext& context) {
   const auto writes = std::make_shared<int>(kWritesMax);
   AddMethod(table, context, "Configuration/Check", Check, reads, writes);
   AddMethod(table, context, "Configuration/Mask", MaskConfiguration, reads, writes);
+  AddMethod(table, context, "Configuration/Unmask", UnmaskConfiguration, reads, writes);
+  AddMethod(table, context, "Configuration/Edit", EditConfiguration, reads, writes);
+  AddMethod(table, context, "Configuration/Flags", ListFlags, reads, writes);
   AddMethod(table, context, "Configuration/Get", Get, reads, writes);
   AddMethod(table, context, "Configuration/List", List, reads, writes);
   AddMethod(table, context, "Configuration/History", History, reads, writes);
