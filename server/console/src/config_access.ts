@@ -1,15 +1,14 @@
 // The permissions that a configuration needs. They are those that `conclavectl config grant` gives.
 import { toBytes } from "./bytes";
+import { CONFIG_FOLDERS } from "./config_grants";
 import type { KeyRange } from "./key_ranges";
 import { intersect, prefixRange, singleKey } from "./key_ranges";
 import type { Permissions } from "./permissions";
 
-const FOLDERS = ["config", "config.schema", "config.format", "config.stage", "config.log"];
-
 const withPrefix = (text: string): KeyRange => prefixRange(toBytes(text));
 
 function keysOf(name: string): KeyRange[] {
-  return [...FOLDERS.map((folder) => singleKey(toBytes(`${folder}/${name}`))), withPrefix(`config/${name}@`), withPrefix(`config.log/${name}@`)];
+  return [...CONFIG_FOLDERS.map((folder) => singleKey(toBytes(`${folder}/${name}`))), withPrefix(`config/${name}@`), withPrefix(`config.log/${name}@`)];
 }
 
 export function canReadConfig(may: Permissions, name: string): boolean {
@@ -33,10 +32,10 @@ export function canReadInstances(may: Permissions, name: string): boolean {
 
 /** Returns true if the member lists the configurations with this prefix for the user. */
 export function canListConfigs(may: Permissions, prefix: string): boolean {
-  return [...FOLDERS, "config.seen"].every((folder) => may.canRead(withPrefix(`${folder}/${prefix}`)));
+  return [...CONFIG_FOLDERS, "config.seen"].every((folder) => may.canRead(withPrefix(`${folder}/${prefix}`)));
 }
 
 /** Returns true if the ranges include keys of every kind that a configuration needs. */
 export function includesConfigs(ranges: KeyRange[]): boolean {
-  return FOLDERS.every((folder) => intersect(ranges, withPrefix(`${folder}/`)).length > 0);
+  return CONFIG_FOLDERS.every((folder) => intersect(ranges, withPrefix(`${folder}/`)).length > 0);
 }

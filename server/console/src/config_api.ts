@@ -3,6 +3,8 @@
 import { call } from "./api";
 import type { Changes, Documents, Labels } from "./config_input";
 import { layerOf } from "./config_input";
+import type { Readers, Report } from "./config_instances";
+import { byName } from "./config_instances";
 import { marksSecrets } from "./config_masking";
 import { compareNames } from "./words";
 import { writeCall } from "./write_call";
@@ -82,6 +84,8 @@ interface Contents {
   documents: Documents;
   not_utf8: string[];
   schema: string | null;
+  /** True if the document holds feature flags. */
+  feature_flags: boolean;
 }
 
 export interface Reading extends Contents {
@@ -108,6 +112,7 @@ export async function readConfiguration(name: string): Promise<Reading> {
     documents,
     not_utf8: sent.not_utf8 ?? [],
     schema: sent.schema ?? null,
+    feature_flags: sent.feature_flags ?? false,
     hasSecrets: await marksSecrets(sent.schema ?? null),
     stage: stageOf(sent.stage),
     latest: latest ?? null,
@@ -124,29 +129,13 @@ export async function readHistory(name: string, before: number, count: number, s
   return [...versions, ...(await readHistory(name, last, count - limit, skipDocuments))];
 }
 
-export interface Instance {
-  name: string;
-  version: number;
-  state: string;
-  reason: string;
-  labels: Labels;
-  layers: string[];
-}
-
-export interface Readers {
-  /** Those that do not run their version come first. */
-  instances: Instance[];
-  count: number;
-}
-
 export async function readReaders(name: string): Promise<Readers> {
-  const sent = await call<{ instances?: Sent<Instance>[]; count?: string }>("config/instances", { name });
-  const instances = (sent.instances ?? []).map(
-    (each): Instance => ({ name: "", state: "", reason: "", labels: {}, layers: [], ...each, version: toNumber(each.version) }),
-  );
-  const isWell = (instance: Instance): number => Number(instance.state === "applied");
-  instances.sort((a, b) => isWell(a) - isWell(b) || compareNames(a.name, b.name));
-  return { instances, count: toNumber(sent.count) };
+  const sent = await call<{ instances?: Sent<Report>[]; count?: string }>("config/instances", { name });
+  const empty = { name: "", state: "", reason: "", labels: {}, layers: [], health_check: false, trouble: "" };
+  const reports = (sent.instances ?? []).map((each): Report => ({ ...empty, ...each, version: toNumber(each.version) }));
+  const isWell = ({ state, trouble }: Report): number => Number(state === "applied" && trouble === "");
+  reports.sort((a, b) => isWell(a) - isWell(b) || compareNames(a.name, b.name));
+  return { instances: byName(reports), more: reports.length < toNumber(sent.count) };
 }
 
 /** Who advances a rollout. `controller` is empty while it is paused. */
@@ -252,6 +241,7 @@ export async function check({ reading, documents, format, schema, showSecrets = 
     skip_value: layers === undefined,
     show_secrets: showSecrets,
     ...(schema === null ? {} : { schema }),
+    ...(reading.exists && layers === undefined ? { previous_document: reading.documents[name] } : {}),
   };
   const checking = lastCheck.then(() => {
     signal.throwIfAborted();

@@ -10,18 +10,27 @@ import type { Documents } from "./config_input";
 import { readLabels, readSteps } from "./config_input";
 import type { Formats } from "./config_masking";
 import { NotMasked, SecretsButton, useMasked } from "./config_secrets";
+import { indentJson } from "./json_text";
 import type { Action } from "./store";
 import { useAction } from "./store";
 import { Choice, DialogForm, Notice, TextField } from "./ui";
 import { LineDifference } from "./value_view";
 
 const AUTHOR = "conclave-author";
+const LINE_LENGTH_MAX = 200;
 
 interface DifferenceProps {
   before: Documents;
   after: Documents;
   /** By default both are in the format of the version in force. */
   formats?: Partial<Formats>;
+}
+
+/** Indents JSON that was written as one long line, unless that hides the change. */
+function readable(before: string, after: string): { before: string; after: string } {
+  const isOneLine = (text: string): boolean => text.length > LINE_LENGTH_MAX && !text.trimEnd().includes("\n");
+  const [first, second] = isOneLine(before) && isOneLine(after) ? [indentJson(before), indentJson(after)] : [];
+  return first && second && first !== second ? { before: first, after: second } : { before, after };
 }
 
 /** Shows the texts that differ, with their secrets masked. */
@@ -43,7 +52,7 @@ export function DocumentsDifference({ before, after, formats }: DifferenceProps)
               {!Object.hasOwn(after, name) && <small> is deleted</small>}
               {!Object.hasOwn(before, name) && <small> is new</small>}
             </h3>
-            <LineDifference before={textIn(texts.before, name) ?? ""} after={textIn(texts.after, name) ?? ""} />
+            <LineDifference {...readable(textIn(texts.before, name) ?? "", textIn(texts.after, name) ?? "")} />
           </section>
         ))}
       <SecretsButton />
@@ -66,7 +75,7 @@ interface ChangeFormProps {
   danger?: boolean;
   isBlocked?: boolean;
   action: Action;
-  /** What the field for the reason begins with; a reason has to be given. */
+  /** The reason until the user types another. A reason is required. */
   reason: string;
   onSubmit: (change: Change) => Promise<void>;
   onClose: () => void;
@@ -76,7 +85,8 @@ interface ChangeFormProps {
 /** Asks who and why, for the log. */
 function ChangeForm({ reason: given, onSubmit, children, ...form }: ChangeFormProps): JSX.Element {
   const [author, setAuthor] = useState(user.value?.name ?? localStorage.getItem(AUTHOR) ?? "");
-  const [reason, setReason] = useState(given);
+  const [typed, setReason] = useState<string | null>(null);
+  const reason = typed ?? given;
   const submit = (): Promise<void> => {
     if (user.value === null) localStorage.setItem(AUTHOR, author);
     return onSubmit({ author, reason });
@@ -130,42 +140,48 @@ function RolloutFields({ input, onInput }: { input: RolloutInput; onInput: (now:
 
 interface PublishProps {
   reading: Reading;
-  draft: Draft;
-  documents: Documents;
+  edit: Pick<Draft, "texts" | "format" | "basedOn">;
+  /** All texts after the edit; null: they are not known. */
+  documents: Documents | null;
   /** The format that the texts will have. */
   format: string;
   warnings: Fault[];
+  reason?: string;
+  isBlocked?: boolean;
+  onPublished: (isStaged: boolean) => void;
   onClose: () => void;
+  children?: ComponentChildren;
 }
 
-export function PublishDialog({ reading, draft, documents, format: newFormat, warnings, onClose }: PublishProps): JSX.Element {
+export function PublishDialog({ reading, edit, documents, format: newFormat, warnings, reason = "", onPublished, onClose, ...props }: PublishProps): JSX.Element {
   const action = useAction();
   const [way, setWay] = useState<"at once" | "in steps">("at once");
   const [input, setInput] = useState<RolloutInput>({ percent: "10, 50", bake: "300", fail: "5", only: "", force: false });
-  const [abandoned, setAbandoned] = useState(0); // the version whose rollout the author has agreed to end
-  const staged = reading.stage?.version.number;
-  const emergency = staged === abandoned;
-  const isInSteps = way === "in steps" && staged === undefined;
+  const [agreed, setAgreed] = useState<number | null>(null); // `staged` when the author declared the emergency
+  const staged = reading.stage?.version.number ?? 0;
+  const emergency = agreed === staged;
+  const mayStage = reading.exists && staged === 0;
+  const isInSteps = way === "in steps" && mayStage;
   const submit = async (change: Change): Promise<void> => {
-    const { texts, format, basedOn } = draft;
-    await publish(reading.name, { ...change, texts, format, basedOn, emergency, ...(isInSteps ? { rollout: rolloutOf(input) } : {}) });
-    if (isInSteps) draft.discard(); // it is in the roll-out, and not in force yet
-    else draft.markPublished();
-    onClose();
+    const { texts, format, basedOn } = edit;
+    await publish(reading.name, { ...change, texts, format, basedOn, ...(isInSteps ? { emergency: false, rollout: rolloutOf(input) } : { emergency }) });
+    onPublished(isInSteps);
   };
-  const isBlocked = staged !== undefined && !emergency;
+  const isBlocked = props.isBlocked === true || (staged !== 0 && !emergency);
+  const emergencyBox = <Checkbox label="This is an emergency change" checked={emergency} onChange={(is) => setAgreed(is ? staged : null)} />;
   return (
-    <ChangeForm title={`Publish ${reading.name}`} submit="Publish" reason="" isBlocked={isBlocked} action={action} onSubmit={submit} onClose={onClose}>
-      <DocumentsDifference before={reading.documents} after={documents} formats={{ after_format: newFormat }} />
-      {draft.format && <p>The format becomes {draft.format}.</p>}
+    <ChangeForm title={`Publish ${reading.name}`} submit="Publish" reason={reason} isBlocked={isBlocked} action={action} onSubmit={submit} onClose={onClose}>
+      {props.children}
+      {documents && <DocumentsDifference before={reading.documents} after={documents} formats={{ after_format: newFormat }} />}
+      {edit.format && <p>The format becomes {edit.format}.</p>}
       <Warnings warnings={warnings} />
-      {staged !== undefined && (
+      {staged !== 0 && (
         <Notice mood="warn" title={`Version ${staged} is being rolled out`}>
           <p>An emergency change abandons that rollout, and reaches all instances at once.</p>
-          <Checkbox label="This is an emergency change" checked={emergency} onChange={(is) => setAbandoned(is ? staged : 0)} />
+          {emergencyBox}
         </Notice>
       )}
-      {reading.exists && staged === undefined && (
+      {mayStage && (
         <Choice
           label="Rollout"
           options={[
@@ -176,6 +192,8 @@ export function PublishDialog({ reading, draft, documents, format: newFormat, wa
           onChange={setWay}
         />
       )}
+      {mayStage && !isInSteps && emergencyBox}
+      {isInSteps && reading.feature_flags && <Notice mood="info">OFREP clients take no part in the stages. They get the change when the rollout ends.</Notice>}
       {isInSteps && <RolloutFields input={input} onInput={setInput} />}
     </ChangeForm>
   );

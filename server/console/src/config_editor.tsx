@@ -108,7 +108,7 @@ export function TextEditor({ label, text, onInput, faults }: EditorProps): JSX.E
             <button type="button" onClick={() => goTo(fault.line ?? 0)}>
               {fault.line ? <strong>Line {fault.line} </strong> : null}
               {fault.pointer && <span class="mono">{fault.pointer} </span>}
-              {fault.message.replace(/^line \d+, (column \d+): /, "($1) ")}
+              {fault.message.replace(/^line \d+, (column \d+): /, "($1) ").replace(/^line \d+: /, "")}
             </button>
           </li>
         ))}

@@ -22,9 +22,10 @@ export function layerOf(document: string): string {
   return at < 0 ? "" : document.slice(at + 1);
 }
 
+export const withLf = (text: string | null): string | null => text?.replace(/\r\n?/g, "\n") ?? null;
+
 /** Returns the texts that differ from the stored ones. A browser edits with LF, so a text with CRLF line ends gets those back. */
 export function changesOf(texts: Changes, stored: Documents): Changes {
-  const withLf = (text: string | null): string | null => text?.replace(/\r\n?/g, "\n") ?? null;
   const changes = Object.entries(texts).flatMap(([document, text]): [string, string | null][] => {
     const before = Object.hasOwn(stored, document) ? stored[document]! : null;
     if (withLf(text) === withLf(before)) return [];

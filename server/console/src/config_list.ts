@@ -3,6 +3,7 @@ import { fromBase64, toBytes, toText } from "./bytes";
 import { canListConfigs, canReadConfig, canReadInstances } from "./config_access";
 import type { List, Row } from "./config_api";
 import { readConfiguration, readHistory, readList, readReaders } from "./config_api";
+import { countFailing } from "./config_instances";
 import { prefixRange } from "./key_ranges";
 import { scanKeys } from "./key_scan";
 import type { Permissions } from "./permissions";
@@ -14,8 +15,8 @@ async function readRow(may: Permissions, name: string): Promise<Row> {
   const { version, revision, format, stage, latest } = await readConfiguration(name);
   const [entry = null] = version === 0 ? [] : latest?.number === version ? [latest] : await readHistory(name, version + 1, 1, true);
   const readers = canReadInstances(may, name) ? await readReaders(name) : null;
-  const failing = readers?.instances.filter(({ state }) => state === "rejected" || state === "failing").length ?? 0;
-  return { name, version, revision, format, stage, entry, instances: readers?.count ?? null, failing, more_instances: false };
+  const failing = readers ? countFailing(readers) : 0;
+  return { name, version, revision, format, stage, entry, instances: readers?.instances.length ?? null, failing, more_instances: readers?.more ?? false };
 }
 
 /** Returns the first configurations with the prefix. They are read one by one if the user may not read the whole prefix. */

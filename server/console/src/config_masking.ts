@@ -1,5 +1,6 @@
-// Asks the member to mask the values that a schema marks writeOnly. Masked texts are only shown: they are never edited or saved.
+// Asks the member to mask the values that a schema marks writeOnly, and to put them back after an edit. Masked texts are never saved.
 import { call } from "./api";
+import type { Fault } from "./config_api";
 import type { Documents } from "./config_input";
 
 /** The member takes two versions of this many texts in one call. */
@@ -15,6 +16,8 @@ export interface Texts {
 export interface Formats {
   before_format: string;
   after_format: string;
+  /** Numbers the masks of the only text, so that it can be edited. */
+  numbered?: boolean;
 }
 
 /** The previous call. Calls wait for each other, because a member queues only a few for each client. */
@@ -27,6 +30,14 @@ function callMask(request: object, signal?: AbortSignal): Promise<Partial<Texts>
   });
   lastCall = masking.catch(() => undefined);
   return masking;
+}
+
+/** Every text with numbered masks has this one. */
+export const FIRST_MASK = "<masked secret 1>";
+
+/** Returns `edited` with the secrets of `original`, or the reason why that is not possible. */
+export async function unmaskText(request: Record<"name" | "format" | "schema" | "original" | "edited", string>): Promise<{ text: string; fault: Fault | null }> {
+  return { text: "", fault: null, ...(await call<{ text?: string; fault?: Fault }>("config/unmask", request)) };
 }
 
 let lastSchema = { schema: "", hasSecrets: false };

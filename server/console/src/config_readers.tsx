@@ -3,10 +3,12 @@ import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { toBytes } from "./bytes";
 import { canReadInstances, instancePrefixes } from "./config_access";
-import type { Instance, Readers, Reading, Stage } from "./config_api";
+import type { Reading, Stage } from "./config_api";
 import { readReaders, showAuthor } from "./config_api";
 import { DocumentsDifference } from "./config_dialogs";
 import type { Labels } from "./config_input";
+import type { Readers, Report } from "./config_instances";
+import { byContent, isFailing, summaryOf, versionRunBy } from "./config_instances";
 import { ProgressView } from "./config_progress";
 import { useFollowing } from "./following";
 import { usePermissions } from "./permissions";
@@ -14,6 +16,7 @@ import { Failure, Meter } from "./ui";
 import { plural, showCount, showSpan } from "./words";
 
 const ROWS_MAX = 200;
+const OFREP_NOTE = "Services that evaluate these flags over OFREP get the version in force, and are not listed here.";
 
 export const showLabels = (labels: Labels): string =>
   Object.entries(labels)
@@ -37,35 +40,20 @@ export function ReadersView({ reading, onGiveUp }: ReadersProps): JSX.Element {
     <section aria-label="Instances">
       {stage && <RollOut reading={reading} stage={stage} readers={readers} {...(onGiveUp ? { onGiveUp } : {})} />}
       <Failure text={error} />
-      {readers && (
+      {readers?.instances.length === 0 && <p class="quiet">{reading.feature_flags ? OFREP_NOTE : "No instance reads it"}</p>}
+      {readers && readers.instances.length > 0 && (
         <details open={stage !== null}>
           <summary>{summaryOf(readers)}</summary>
-          {readers.instances.length > 0 && <InstanceTable instances={readers.instances} />}
-          {readers.count > ROWS_MAX && <p class="quiet">{showCount(readers.count - ROWS_MAX)} more are not shown.</p>}
+          <InstanceTable instances={readers.instances.slice(0, ROWS_MAX)} />
+          {readers.instances.length > ROWS_MAX && <p class="quiet">Only the first {ROWS_MAX} instances are shown.</p>}
+          {reading.feature_flags && <p class="quiet">{OFREP_NOTE}</p>}
         </details>
       )}
     </section>
   );
 }
 
-/** "3 instances read it: 2 run version 12, 1 failing" */
-function summaryOf({ instances, count }: Readers): string {
-  if (count === 0) return "No instance reads it";
-  const running = new Map<number, number>();
-  for (const { state, version } of instances) {
-    if (state === "applied") running.set(version, (running.get(version) ?? 0) + 1);
-  }
-  const parts = [...running]
-    .sort(([a], [b]) => b - a)
-    .slice(0, 3)
-    .map(([version, runs]) => `${showCount(runs)} with ${version === 0 ? "an unversioned text" : `version ${version}`}`);
-  const troubled = instances.filter(({ state }) => state === "rejected" || state === "failing").length;
-  if (troubled > 0) parts.push(`${showCount(troubled)} failing`);
-  const among = instances.length < count ? `; of the first ${showCount(instances.length)}` : "";
-  return `${plural(count, "instance reads", "instances read")} it${among}${parts.length > 0 ? `: ${parts.join(", ")}` : ""}`;
-}
-
-function InstanceTable({ instances }: { instances: Instance[] }): JSX.Element {
+function InstanceTable({ instances }: { instances: Report[][] }): JSX.Element {
   return (
     <table class="cards">
       <thead>
@@ -79,28 +67,45 @@ function InstanceTable({ instances }: { instances: Instance[] }): JSX.Element {
         </tr>
       </thead>
       <tbody>
-        {instances.slice(0, ROWS_MAX).map((instance, i) => (
-          <tr key={i}>
-            <th scope="row" class="break">
-              {instance.name}
-            </th>
-            <td data-label="Version">{showNumber(instance.version)}</td>
-            <td data-label="State">
-              <span class={/^(rejected|failing)$/.test(instance.state) ? "tag bad" : "tag"}>{instance.state}</span>
-            </td>
-            <td data-label="Layers" class="break">
-              {instance.layers.join(", ")}
-            </td>
-            <td data-label="Labels" class="break">
-              {showLabels(instance.labels)}
-            </td>
-            <td data-label="Reason" class="break">
-              {instance.reason}
-            </td>
-          </tr>
+        {instances.flatMap(byContent).map((reports, i) => (
+          <ReportRow key={i} report={reports[0]!} processes={reports.length} />
         ))}
       </tbody>
     </table>
+  );
+}
+
+function ReportRow({ report, processes }: { report: Report; processes: number }): JSX.Element {
+  return (
+    <tr>
+      <th scope="row" class="break">
+        {report.name}
+        {processes > 1 && <small> {showCount(processes)} processes</small>}
+      </th>
+      <td data-label="Version">{showNumber(report.version)}</td>
+      <td data-label="State">
+        <span>
+          <span class={isFailing(report) ? "tag bad" : "tag"}>{report.state}</span>
+          {report.health_check && <small> with a health check</small>}
+        </span>
+      </td>
+      <td data-label="Layers" class="break">
+        {report.layers.join(", ")}
+      </td>
+      <td data-label="Labels" class="break">
+        {showLabels(report.labels)}
+      </td>
+      <td data-label="Reason" class="break">
+        <div>
+          {report.reason && <p>{report.reason}</p>}
+          {report.trouble && (
+            <p>
+              <span class="tag bad">reader</span> {report.trouble}
+            </p>
+          )}
+        </div>
+      </td>
+    </tr>
   );
 }
 
@@ -116,7 +121,7 @@ function RollOut({ reading, stage, readers, onGiveUp }: RollOutProps): JSX.Eleme
   const [showsChanges, setShowsChanges] = useState(false);
   const { version, percent, rollout } = stage;
   const steps = rollout.percent;
-  const having = readers?.instances.filter((each) => each.version === version.number && each.state === "applied").length ?? 0;
+  const having = readers?.instances.filter((reports) => versionRunBy(reports) === version.number).length ?? 0;
   const labels = showLabels(rollout.only);
   return (
     <div class="card">
@@ -143,7 +148,7 @@ function RollOut({ reading, stage, readers, onGiveUp }: RollOutProps): JSX.Eleme
       {readers && (
         <p class="use">
           <Meter label="Instances that have it" part={having / Math.max(1, readers.instances.length)} />
-          {showCount(having)} of {readers.instances.length < readers.count && "the first "}
+          {showCount(having)} of {readers.more && "the first "}
           {plural(readers.instances.length, "instance")} run it
         </p>
       )}

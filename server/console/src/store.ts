@@ -59,6 +59,31 @@ export function usePolling(ask: (signal: AbortSignal) => Promise<void>, pause: n
   }, [seen, pause, ...inputs]);
 }
 
+export interface Answer<T> {
+  /** The latest one, which may be for earlier inputs. null before the first, and after an error. */
+  answer: T | null;
+  error: string;
+  /** False while the answer for the current inputs is missing. */
+  isCurrent: boolean;
+}
+
+/** Calls `ask` whenever `inputs` change, and ignores the answers of earlier calls. */
+export function useAnswer<T>(ask: (signal: AbortSignal) => Promise<T>, inputs: readonly unknown[]): Answer<T> {
+  const [found, setFound] = useState<{ answer: T | null; error: string; inputs: readonly unknown[] | null }>({ answer: null, error: "", inputs: null });
+  useEffect(() => {
+    const ended = new AbortController();
+    const finish = (answer: T | null, error: string): void => {
+      if (!ended.signal.aborted) setFound({ answer, error, inputs });
+    };
+    ask(ended.signal).then(
+      (answer) => finish(answer, ""),
+      (reason: unknown) => finish(null, reason instanceof Error ? reason.message : String(reason)),
+    );
+    return () => ended.abort();
+  }, inputs);
+  return { answer: found.answer, error: found.error, isCurrent: found.inputs?.every((input, i) => Object.is(input, inputs[i])) ?? false };
+}
+
 /** One thing that the user has asked for: whether it is under way, and why it failed. */
 export interface Action {
   busy: boolean;

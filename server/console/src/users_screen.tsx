@@ -2,12 +2,14 @@
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { call, user } from "./api";
+import { groupPermissions } from "./config_grants";
 import type { Permission } from "./messages";
 import { showPermission, usePermissions } from "./permissions";
 import { usePolling } from "./store";
 import { Failure, Notice } from "./ui";
 import type { UserChange, Users } from "./user_dialogs";
 import { UserDialog } from "./user_dialogs";
+import { plural } from "./words";
 
 const READ_EVERY_MS = 2_000;
 
@@ -128,6 +130,17 @@ function UserTable({ now, button }: { now: Users; button: ChangeButton }): JSX.E
 
 function RoleCard({ role, button }: { role: Users["roles"][number]; button: ChangeButton }): JSX.Element {
   const isRoot = role.name === "root";
+  const { grants, others } = groupPermissions(role.permissions);
+  const list = (permissions: Permission[]): JSX.Element => (
+    <ul>
+      {permissions.map((permission) => (
+        <li key={`${permission.key} ${permission.range_end}`}>
+          <span class="break">{showPermission(permission)}</span>{" "}
+          {button("Revoke", { kind: "revoke", name: role.name, permission }, `Revoke: ${showPermission(permission)}`)}
+        </li>
+      ))}
+    </ul>
+  );
   return (
     <div class="card">
       <div class="bar">
@@ -139,16 +152,16 @@ function RoleCard({ role, button }: { role: Users["roles"][number]; button: Chan
       </div>
       {isRoot && <p>Has all permissions, including those to manage members and users.</p>}
       {!isRoot && role.permissions.length === 0 && <p class="quiet">Has no permissions.</p>}
-      {!isRoot && role.permissions.length > 0 && (
-        <ul>
-          {role.permissions.map((permission) => (
-            <li key={`${permission.key} ${permission.range_end}`}>
-              <span class="break">{showPermission(permission)}</span>{" "}
-              {button("Revoke", { kind: "revoke", name: role.name, permission }, `Revoke: ${showPermission(permission)}`)}
-            </li>
-          ))}
-        </ul>
-      )}
+      {!isRoot &&
+        grants.map(({ title, permissions }) => (
+          <details key={title}>
+            <summary class="break">
+              {title} <small>{plural(permissions.length, "permission")}</small>
+            </summary>
+            {list(permissions)}
+          </details>
+        ))}
+      {!isRoot && others.length > 0 && list(others)}
     </div>
   );
 }

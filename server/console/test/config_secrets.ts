@@ -5,9 +5,12 @@ import { openPage, post } from "./browser";
 import { fill, press, screenshot, see } from "./doing";
 
 const NAME = "vault.yaml";
+const MASK = "<masked secret 1>";
 const SCHEMA = JSON.stringify({ properties: { password: { writeOnly: true, pattern: "^hunter" } } });
 
 const textOf = (password: string, port: number): string => `password: ${password}\nport: ${port}\n`;
+
+const storedText = async (): Promise<string | undefined> => (await post<{ documents: Record<string, string> }>("config/get", { name: NAME })).documents[NAME];
 
 async function assertNoSecret(page: Page): Promise<void> {
   const shown = await page.evaluate(() => [document.body.innerHTML, ...[...document.querySelectorAll("textarea")].map((each) => each.value)].join());
@@ -21,7 +24,7 @@ async function seeEditor(page: Page, name: string, text: string, readOnly: boole
 }
 
 async function readsMaskedTexts(page: Page): Promise<void> {
-  await seeEditor(page, NAME, textOf("<masked secret>", 2), true);
+  await seeEditor(page, NAME, textOf(MASK, 2), false);
   await page.getByText("Changes since version 1").click();
   await page.locator(".added", { hasText: "password: <masked secret, changed>" }).waitFor();
   await screenshot(page, "secrets");
@@ -59,15 +62,14 @@ async function publishesTheRealText(page: Page): Promise<void> {
   // The draft survives a reload, and is masked again.
   page.once("dialog", (dialog) => void dialog.accept());
   await page.reload();
-  await seeEditor(page, NAME, textOf("<masked secret>", 5), true);
+  await seeEditor(page, NAME, textOf(MASK, 5), false);
   await press(page, "Publish…");
   await page.getByRole("dialog").locator(".added", { hasText: "port: 5" }).waitFor();
   await assertNoSecret(page);
   await fill(page, "Reason", "another port");
   await press(page, "Publish");
   await see(page, "Version 3 is in force");
-  const { documents } = await post<{ documents: Record<string, string> }>("config/get", { name: NAME });
-  assert.equal(documents[NAME], textOf("hunter2", 5));
+  assert.equal(await storedText(), textOf("hunter2", 5));
 }
 
 async function showsNothingIfMaskingFails(page: Page): Promise<void> {
@@ -76,6 +78,40 @@ async function showsNothingIfMaskingFails(page: Page): Promise<void> {
   await see(page, /its secrets cannot be masked/);
   await assertNoSecret(page);
   await page.unrouteAll();
+}
+
+async function editsBesideAMask(page: Page): Promise<void> {
+  await page.reload();
+  await seeEditor(page, NAME, textOf(MASK, 5), false);
+  await page.getByRole("textbox", { name: `Text of ${NAME}` }).focus();
+  for (const key of ["Control+End", "ArrowLeft"]) await page.keyboard.press(key);
+  await page.keyboard.type("432\nhost: [a, b]"); // the text is invalid on the way
+  await press(page, "Publish…");
+  await page.getByRole("dialog").locator(".added", { hasText: "host: [a, b]" }).waitFor();
+  await assertNoSecret(page);
+  await fill(page, "Reason", "without the secrets");
+  await press(page, "Publish");
+  await see(page, "Version 4 is in force");
+  assert.equal(await storedText(), `${textOf("hunter2", 5432)}host: [a, b]\n`);
+}
+
+async function keepsMasksOutOfTheDraft(page: Page): Promise<void> {
+  await fill(page, `Text of ${NAME}`, textOf(MASK, 6));
+  await page.getByRole("button", { name: `${NAME} *` }).waitFor();
+  const mistakes: [string, RegExp][] = [
+    [textOf(MASK.slice(1), 6), /the edit changes a secret/],
+    [`# ${textOf(MASK, 6)}`, /the masked value would become visible/],
+    [textOf("<masked secret 2>", 6), /this mask stands for no secret/],
+  ];
+  for (const [text, fault] of mistakes) {
+    await fill(page, `Text of ${NAME}`, text);
+    await see(page, fault);
+    assert.equal(await page.getByRole("button", { name: "Publish…" }).isDisabled(), true);
+    await assertNoSecret(page);
+    assert.doesNotMatch(await page.evaluate(() => JSON.stringify({ ...sessionStorage })), /masked secret|# password/);
+  }
+  await press(page, "Discard changes");
+  await seeEditor(page, NAME, `${textOf(MASK, 5432)}host: [a, b]\n`, false);
 }
 
 async function asksOnTheKeysScreen(page: Page): Promise<void> {
@@ -97,6 +133,6 @@ export async function masksSecrets(browser: Browser): Promise<void> {
   await post("config/publish", { texts: { [NAME]: textOf("hunter1", 1), [`${NAME}@eu`]: "port: 3\n" }, schemas: { [NAME]: SCHEMA } });
   await post("config/publish", { texts: { [NAME]: textOf("hunter2", 2) } });
   const page = await openPage(browser, 0, `#/config?name=${NAME}`);
-  for (const step of [readsMaskedTexts, editsALayer, publishesTheRealText, showsNothingIfMaskingFails, asksOnTheKeysScreen]) await step(page);
+  for (const step of [readsMaskedTexts, editsALayer, publishesTheRealText, showsNothingIfMaskingFails, editsBesideAMask, keepsMasksOutOfTheDraft, asksOnTheKeysScreen]) await step(page);
   await page.context().close();
 }

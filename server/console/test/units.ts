@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { fromHex, hexDump, prefixEnd, readKey, showKey, toBytes, toHex, toText } from "../src/bytes";
 import * as config from "../src/config_input";
 import { aroundChanges, diffLines } from "../src/diff";
+import { showTargeting } from "../src/flag_rules";
 import { indentJson, looksLikeJson } from "../src/json_text";
 import { parseMetrics, quantileOf, rateOf } from "../src/metrics";
 import { compareNames, showCount, showSize, showSpan } from "../src/words";
@@ -90,7 +91,23 @@ function stepsAndLabelsAreRead(): void {
   assert.equal(config.readLabels("region"), null);
 }
 
+function rulesAreInWords(): void {
+  const cases: [unknown, string][] = [
+    [{ if: [{ var: "vip" }, "on", { "!": { var: "new" } }, null, "off"] }, "if vip then on, else if not new then the default, else off"],
+    [{ and: [{ or: [{ var: "a" }, { var: "b" }] }, { "<": [1, { "+": [{ var: "n" }, 1] }, 9] }] }, "(a or b) and 1 < (n + 1) < 9"],
+    [{ "!": { ends_with: [{ var: "mail" }, "@x.org"] } }, 'not (mail ends with "@x.org")'],
+    [{ in: [{ var: "id" }, [1, 2, 3, 4, 5, 6, 7]] }, "id in [1, 2, 3, 4, 5, 2 more]"],
+    [{ fractional: [["a"], ["b", 2]] }, "a 33.33\u00a0%, b 66.67\u00a0%"],
+    [{ fractional: [{ var: "firm" }, ["a", { var: "n" }], ["b", 5]] }, "by firm: a with weight n, b with weight 5"],
+    [{ if: [{ $ref: "staff" }, { fractional: [["a", 1]] }, "b"] }, "if staff then (a 100\u00a0%), else b"],
+    [{ some: [{ var: "groups" }, { "==": [{ var: "" }, "beta"] }] }, 'some(groups, item == "beta")'],
+    [{ var: "😀".repeat(200) }, `${"😀".repeat(159)}…`],
+  ];
+  for (const [rule, words] of cases) assert.equal(showTargeting(JSON.stringify(rule)), words);
+}
+
 export function checkUnits(): void {
+  rulesAreInWords();
   onlyDifferencesAreChanges();
   stepsAndLabelsAreRead();
   keysAreShownAndReadBack();
