@@ -162,7 +162,7 @@ def command(tool: Tool) -> None:
 
 
 def the_guides_commands(tool: Tool, member: Member) -> None:
-    page = PAGE.read_text()
+    page = PAGE.read_text().partition("## OFREP on the production cluster")[0]  # ofrep_provider_test.py runs that section
     tool.file("flags.json", re.findall(r"```json\n(.*?)```", page, re.S)[0])
     lines = [line for block in re.findall(r"```sh\n(.*?)```", page, re.S) for line in block.splitlines()]
     script = "\n".join(line for line in lines if line.startswith("conclavectl "))

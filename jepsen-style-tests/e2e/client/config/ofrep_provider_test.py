@@ -5,22 +5,26 @@ python3 -m e2e ofrep_provider
 
 import hashlib
 import json
+import os
 import pathlib
+import re
 import subprocess
 import sys
 import tempfile
 
-from cluster import Binary, Cluster
-from e2e.client.config.flags_test import FLAGS, post
+from cluster import HANG_LIMIT_S, Binary, Cluster, ProductionCluster
+from e2e.client.config.flags_test import FLAGS, PAGE, post
+from e2e.client.config.pages import all_blocks, blocks, commands
 from e2e.support import user_cache
 from e2e.support.settings import CTL, SERVER
+from e2e.support.shell import Shell
 from e2e.support.tool import Tool
 
 PACKAGES = ("openfeature-provider-ofrep==0.3.0", "openfeature-sdk==0.11.0", "requests==2.34.2")
 
 
-def install() -> None:
-    """Makes the packages importable. Installs them unless the cache has these versions."""
+def install() -> pathlib.Path:
+    """Makes the packages importable, and returns their Python. Installs them unless the cache has these versions."""
 
     def fetch(venv: pathlib.Path) -> None:
         subprocess.run([sys.executable, "-m", "venv", venv], check=True)
@@ -29,6 +33,35 @@ def install() -> None:
     versions = hashlib.sha256(repr((sys.version, PACKAGES)).encode()).hexdigest()[:8]
     folder = user_cache.cached_tool(f"ofrep-provider-{versions}", fetch)
     sys.path.insert(0, str(next(folder.glob("lib/python*/site-packages"))))
+    return folder / "bin/python"
+
+
+def run_example(python: pathlib.Path, tool: Tool, heading: str, url: str, **variables: str) -> str:
+    """Runs the Python code of a section of the guide, with only the member's URL replaced. Returns its output."""
+    [code] = blocks(PAGE, heading, "python")
+    code, replaced = re.subn(r"https?://[\d.]+:2379", url, code)
+    assert replaced == 1, code
+    environment = os.environ | {"no_proxy": "*"} | variables
+    return subprocess.run([python, "-c", code], cwd=tool.folder, env=environment, text=True, stdout=subprocess.PIPE, check=True, timeout=HANG_LIMIT_S).stdout
+
+
+def the_guide_without_authentication(python: pathlib.Path, tool: Tool, cluster: Cluster) -> None:
+    tool.run("config", "publish", tool.file("flags.json", all_blocks(PAGE, "json")[0]))
+    assert run_example(python, tool, "In any language: OFREP", cluster.members[0].client_url) == "True\n"
+
+
+def the_guide_on_the_production_cluster(python: pathlib.Path, tool: Tool, cluster: ProductionCluster) -> None:
+    heading = "OFREP on the production cluster"
+    url = cluster.members[0].client_url
+    tool.run("config", "publish", tool.file("flags.json", all_blocks(PAGE, "json")[0]))
+    (tool.folder / "certs").symlink_to(cluster.certs)
+    with Shell(tool.folder, tool.environment) as shell:
+        shell.run(commands(PAGE, heading))
+    said = run_example(python, tool, heading, url, REQUESTS_CA_BUNDLE=str(tool.folder / "another-ca.crt"))
+    assert said == "True TARGETING_MATCH\n", said
+    tool.run("user", "revoke-role", "shop", "flag-readers")
+    said = run_example(python, tool, heading, url)
+    assert said == "False forbidden\n", said
 
 
 def evaluate(tool: Tool, cluster: Cluster) -> None:
@@ -77,7 +110,11 @@ def evaluate(tool: Tool, cluster: Cluster) -> None:
 
 
 def main() -> int:
-    install()
+    python = install()
     with tempfile.TemporaryDirectory() as folder, Cluster(Binary.of(SERVER)) as cluster:
-        evaluate(Tool(CTL, cluster, pathlib.Path(folder)), cluster)
+        tool = Tool(CTL, cluster, pathlib.Path(folder))
+        the_guide_without_authentication(python, tool, cluster)
+        evaluate(tool, cluster)
+    with tempfile.TemporaryDirectory() as folder, ProductionCluster(Binary.of(SERVER)) as cluster:
+        the_guide_on_the_production_cluster(python, Tool(CTL, cluster, pathlib.Path(folder)), cluster)
     return 0
