@@ -58,6 +58,11 @@ function Frame(): JSX.Element {
   useEffect(() => {
     document.title = `${shown.title} · Conclave`;
   }, [shown]);
+  useEffect(() => {
+    // On a phone, the tabs are wider than the page.
+    const tab = document.querySelector<HTMLElement>("nav [aria-current]");
+    tab?.parentElement?.scrollTo({ left: tab.offsetLeft - tab.offsetWidth });
+  }, [shown, offered.length]);
   return (
     <>
       <header>

@@ -293,7 +293,10 @@ export async function showsFlagsToReaders(browser: Browser): Promise<void> {
 
   await newCluster({ size: 1, links: false, flags: ["--console=read-only"] });
   await publishFlags();
-  const readOnly = await openPage(browser, 0, "#/config?name=flags");
+  const readOnly = await openPage(browser, 0, "#/config?name=flags", { width: 360, height: 1100 });
   await evaluatesWithoutChanging(readOnly);
+  await screenshot(readOnly, "flags-read-only");
+  const tab = (await readOnly.getByRole("link", { name: "Configuration", exact: true }).boundingBox())!;
+  assert.ok(tab.x + tab.width <= 360, "the current tab is cut off");
   await readOnly.context().close();
 }
