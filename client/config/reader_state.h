@@ -1,5 +1,5 @@
-// The state of a Reader, grouped by the thread that uses it. Only reader.cc includes this header,
-// and defines the functions.
+// The state of a Reader, grouped by the thread that uses it. Only the files reader*.cc include
+// this header, and they define the functions.
 #pragma once
 
 #include <functional>
@@ -147,5 +147,18 @@ struct Reader::State {
   }
   void SetTouch(bool now_in_touch, std::string trouble);
 };
+
+template <typename Result>
+Result Reader::State::Step(Result (State::*step)(const Texts&), const Texts& texts) {
+  std::function<void()> listener_call;
+  std::optional<Result> result;
+  {
+    const std::lock_guard lock(aside);
+    result = ended ? Result() : (this->*step)(texts);
+    listener_call = std::exchange(tell, nullptr);
+  }
+  if (listener_call) listener_call();
+  return *std::move(result);
+}
 
 }  // namespace conclave::config
