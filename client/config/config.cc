@@ -61,7 +61,9 @@ ConfigHandle& ConfigHandle::operator=(ConfigHandle&& other) noexcept {
   return *this;
 }
 ConfigHandle::~ConfigHandle() {
-  if (reader_ == nullptr || !client_->runtime()->environment().MayWait()) return;
+  if (reader_ == nullptr) return;
+  const core::Environment& environment = client_->runtime()->environment();
+  if (environment.InForkedChild() || !environment.MayWait()) return;
   (void)client_->runtime()
       ->Run<void>([reader = reader_](Core&, PendingBase::Impl* pending) {
         return reader->Leave(pending, core::kFarewell);
@@ -72,6 +74,10 @@ ConfigHandle::~ConfigHandle() {
 std::shared_ptr<const void> ConfigHandle::Get() const { return reader_->value(); }
 ConfigState ConfigHandle::state() const { return reader_->state(); }
 void ConfigHandle::OnChange(const Changed& changed) const { reader_->OnChange(changed); }
+std::optional<ConfigStaleness> ConfigHandle::staleness() const { return reader_->staleness(); }
+void ConfigHandle::OnStaleness(const StalenessChanged& changed) const {
+  reader_->OnStaleness(changed);
+}
 void ConfigHandle::ReportFailing(std::string_view reason) const { reader_->ReportFailing(reason); }
 
 }  // namespace conclave::internal

@@ -4,6 +4,7 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "absl/status/statusor.h"
@@ -14,8 +15,15 @@
 
 namespace conclave::config {
 
-// The reader calls these functions one at a time. Except for OnOpen and health_policy they do not
-// run on the I/O thread, so they may block. It retries a failed Accept or Activate with backoff.
+// Facts about the service that go into each report.
+struct ServiceFacts {
+  bool has_health_check = false;  // CheckHealth examines the service, and not only its process
+
+  friend bool operator==(const ServiceFacts&, const ServiceFacts&) = default;
+};
+
+// The reader calls these functions one at a time, and not on the I/O thread, so they may block.
+// OnOpen, health_policy and facts are the exceptions. It retries a failed Accept or Activate.
 // Cancelled means that the process is about to exit, and is not reported to the store.
 class Consumer {
  public:
@@ -33,6 +41,13 @@ class Consumer {
   // Checks the service after each activation, at intervals, and at the end of a rollout's stage.
   virtual absl::Status CheckHealth() = 0;
   virtual HealthPolicy health_policy() const = 0;
+  // Must not block. After a change, call `set_note` to have the reader report it.
+  virtual ServiceFacts facts() const { return {}; }
+  // Called when the value becomes stale or current, or the reason changes. A stale first value is
+  // announced before its Activate, and a current value after it.
+  virtual void OnStaleness(const std::optional<ConfigStaleness>& /*now*/) {}
+  // Called when the faults change that do not make the value stale. Empty: there are none.
+  virtual void OnTrouble(const std::string& /*trouble*/) {}
   // Called when the store's version is rejected, for any cause, or the reason changes.
   virtual void OnRejected(const std::string& reason) = 0;
   // Called when the store cannot be read, or the error changes. `was_read` is true if an earlier

@@ -15,6 +15,12 @@ namespace conclave::config {
 
 using core::Core;
 
+namespace {
+
+constexpr char kForked[] = "this process is a child of fork, which gets no updates";
+
+}  // namespace
+
 // ---- Its life. ----
 
 Co<absl::StatusOr<std::shared_ptr<Reader>>> Reader::Open(Core& core,
@@ -36,7 +42,6 @@ Co<absl::StatusOr<std::shared_ptr<Reader>>> Reader::Open(Core& core,
       core, state->run_aside, [state] { return state->Step(&State::OpenFile); });
   absl::Status file = co_await open;
   state->follower = core.Start(State::Follow(state));
-  if (state->consumer != nullptr) state->activator = core.Start(State::KeepActive(state));
 
   const Instant end = After(core.lane().Now(), state->request.start_timeout);
   while (!state->answered && !absl::IsPermissionDenied(state->read_error) &&
@@ -54,10 +59,12 @@ Co<absl::StatusOr<std::shared_ptr<Reader>>> Reader::Open(Core& core,
         core, state->run_aside, [state] { return state->Step(&State::UseFallback); });
     static_cast<void>(co_await use);
   }
-  state->new_value.Set();
   state->run_aside = core::AsideAsCallback(core);
   state->first_value = reader->value();
-  if (state->first_value != nullptr) co_return reader;
+  if (state->first_value != nullptr) {
+    state->Begin();
+    co_return reader;
+  }
 
   Co<void> end_all = State::End(state, core::AsideFor(pending));
   co_await end_all;
@@ -71,6 +78,24 @@ Co<absl::StatusOr<std::shared_ptr<Reader>>> Reader::Open(Core& core,
   if (absl::IsPermissionDenied(state->read_error)) co_return absl::PermissionDeniedError(text);
   if (!state->answered) co_return absl::UnavailableError(text);
   co_return absl::FailedPreconditionError(text);
+}
+
+void Reader::State::Begin() {
+  std::int64_t last_current_ms = core.clock().WallMilliseconds();
+  bool from_store = false;
+  {
+    const std::lock_guard lock(mutex);
+    if (shown.source != ConfigSource::kFallback) last_current_ms = confirmed_ms;
+    from_store = shown.source == ConfigSource::kStore && !shown.refused.has_value();
+  }
+  if (!from_store) freshness.OnStartWithout(read_error, last_current_ms);
+  ShowCondition();
+  is_open = true;
+  // Callbacks run in order, so a consumer is notified before the first activation.
+  run_aside([state = shared_from_this()] { static_cast<void>(state->Step(&State::Announce)); });
+  if (consumer == nullptr) return;
+  new_value.Set();
+  activator = core.Start(KeepActive(shared_from_this()));
 }
 
 Co<void> Reader::State::End(std::shared_ptr<State> state, core::RunAside run) {
@@ -94,8 +119,9 @@ Co<absl::Status> Reader::State::Leave(std::shared_ptr<State> state, core::RunAsi
     const std::lock_guard lock(state->mutex);
     version = state->shown.version;
   }
-  Co<absl::Status> leave =
-      state->reporter->Leave(ToJson(ConfigInstance{.version = version, .state = "left"}), longest);
+  InstanceReport last{{.version = version, .state = "left"}};
+  last.health_check = state->HasHealthCheck();
+  Co<absl::Status> leave = state->reporter->Leave(ToJson(last), longest);
   absl::Status told = co_await leave;
   co_return told;
 }
@@ -130,24 +156,34 @@ ConfigState Reader::state() const {
     const std::int64_t age_ms = state_->core.clock().WallMilliseconds() - state_->confirmed_ms;
     now.age = std::chrono::milliseconds(std::max<std::int64_t>(0, age_ms));
   }
-  if (!state_->file_trouble.empty()) {
-    if (!now.trouble.empty()) now.trouble += "; ";
-    now.trouble += state_->file_trouble;
-  }
-  if (state_->report_denied) {
-    if (!now.trouble.empty()) now.trouble += "; ";
-    now.trouble += fmt::format(
-        "no permission to write under {}, so this instance is missing from status and rollouts",
-        ReportsPrefix(state_->request.name, state_->request.instance));
-  }
-  if (state_->name_shared) {
-    if (!now.trouble.empty()) now.trouble += "; ";
-    now.trouble += fmt::format(
-        "another process also reads {} as the instance {}, so rollouts count both as one; give "
-        "each process its own instance name",
-        state_->request.name, state_->request.instance);
+  now.trouble = JoinTroubles({now.trouble, state_->open_trouble, state_->Faults()});
+  if (state_->core.environment().InForkedChild()) {
+    const std::int64_t age_ms = state_->core.clock().WallMilliseconds() - ForkTimeMs();
+    // An age of 0 would mean that the value is current.
+    now.age = std::max({now.age, std::chrono::milliseconds(age_ms), std::chrono::milliseconds(1)});
+    now.trouble = kForked;
   }
   return now;
+}
+
+std::optional<ConfigStaleness> Reader::staleness() const {
+  const std::lock_guard lock(state_->mutex);
+  if (!state_->core.environment().InForkedChild()) return state_->staleness;
+  const decltype(ConfigStaleness::since) fork_time{std::chrono::milliseconds(ForkTimeMs())};
+  return ConfigStaleness{.since = state_->staleness ? state_->staleness->since : fork_time,
+                         .reason = kForked};
+}
+
+void Reader::OnStaleness(const internal::ConfigHandle::StalenessChanged& changed) {
+  if (state_->core.environment().InForkedChild()) return;
+  state_->core.environment().RunCallback([state = state_, changed] {
+    {
+      const std::lock_guard lock(state->aside);
+      state->staleness_listener = changed;
+      state->announced_staleness.reset();
+    }
+    static_cast<void>(state->Step(&State::Announce));
+  });
 }
 
 void Reader::ReportFailing(std::string_view reason) {
@@ -161,13 +197,15 @@ void Reader::ReportFailing(std::string_view reason) {
 }
 
 void Reader::OnChange(const internal::ConfigHandle::Changed& changed) {
+  if (state_->core.environment().InForkedChild()) return;
   // Between the other callbacks, so that it misses no change and hears of none twice.
   state_->core.environment().RunCallback([state = state_, changed] {
     std::shared_ptr<const void> now;
     std::shared_ptr<const void> before;
+    internal::ConfigHandle::Changed other = changed;
     {
       const std::lock_guard lock(state->mutex);
-      state->listener = changed;
+      state->listener.swap(other);
       now = state->value;
       before = state->first_value;
     }

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -41,6 +42,8 @@ class Reader {
   std::shared_ptr<const void> value() const;
   ConfigState state() const;
   void OnChange(const internal::ConfigHandle::Changed& changed);
+  std::optional<ConfigStaleness> staleness() const;
+  void OnStaleness(const internal::ConfigHandle::StalenessChanged& changed);
   void ReportFailing(std::string_view reason);
 
   // ---- Lane. ----

@@ -24,18 +24,22 @@ constexpr Duration kRetryMax = Seconds(30);
 
 }  // namespace
 
-void Reader::State::SetTouch(bool now_in_touch, std::string trouble) {
+void Reader::State::SetTouch(bool now_in_touch, std::string error) {
   const std::lock_guard lock(mutex);
   // Until now, if it was.
   const bool has_it = (in_touch || now_in_touch) && !shown.refused.has_value();
   if (has_it) confirmed_ms = core.clock().WallMilliseconds();
   in_touch = now_in_touch;
-  shown.trouble = std::move(trouble);
+  shown.trouble = std::move(error);
 }
 
 void Reader::State::SetReadError(const absl::Status& error) {
   SetTouch(error.ok(), std::string(error.message()));
-  if (std::exchange(read_error, error) == error || error.ok()) return;
+  const bool is_new = std::exchange(read_error, error) != error;
+  if (error.ok()) return;
+  freshness.OnReadError(error, Now());
+  ShowCondition();
+  if (!is_new) return;
   if (consumer != nullptr) {
     run_aside(
         [call = consumer, error, was_read = answered] { call->OnReadError(error, was_read); });
@@ -58,6 +62,12 @@ void Reader::State::Refuse(const Texts& texts, std::string reason) {
       .version = texts.version, .revision = texts.revision, .reason = std::move(reason)};
 }
 
+std::string Reader::State::WhyNotUsed() const {
+  if (!judged.has_value() || rejection.empty()) return told_rejection;
+  if (judged->version == 0) return "the stored document was rejected: " + rejection;
+  return fmt::format("version {} was rejected: {}", judged->version, rejection);
+}
+
 Co<void> Reader::State::Use(std::shared_ptr<State> state, Texts texts) {
   State& self = *state;
   Co<Verdict> judge = core::Aside<Verdict>(
@@ -67,6 +77,10 @@ Co<void> Reader::State::Use(std::shared_ptr<State> state, Texts texts) {
   self.trial_ends.reset();
   if (verdict.on_trial) self.trial_ends = After(self.core.lane().Now(), kTrialTime);
   self.Refuse(texts, verdict.refusal);
+  if (verdict.cached_ms.has_value()) {
+    const std::lock_guard lock(self.mutex);
+    self.confirmed_ms = *verdict.cached_ms;
+  }
   self.judged = std::move(texts);
   self.rejection = verdict.refusal;
   self.trying = false;
@@ -181,6 +195,7 @@ Co<void> Reader::State::Follow(std::shared_ptr<State> state) {
   Reading reading;
   while (true) {
     if (!self.from_events) {
+      self.freshness.OnDoubt(self.Now());
       Co<absl::StatusOr<Reading>> read = Read(backend, self.request.name, self.request.layers);
       absl::StatusOr<Reading> next = co_await read;
       self.SetReadError(next.status());
@@ -198,6 +213,8 @@ Co<void> Reader::State::Follow(std::shared_ptr<State> state) {
     Co<bool> take = Take(state, reading);
     const bool reported = co_await take;
     self.from_events = false;
+    self.freshness.OnTaken(self.WhyNotUsed(), self.Now());
+    self.ShowCondition();
     self.answered = true;
     self.settled.Set();
     Duration longest = reported ? Duration::max() : kReportAgain;

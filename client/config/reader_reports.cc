@@ -1,5 +1,7 @@
-// The reports that a Reader writes to the store for `config status` and for rollouts. Lane only,
-// unless reader_state.h says otherwise.
+// The reports that a Reader writes to the store for `config status` and for rollouts, and the faults
+// that it passes to its service. Lane only, unless reader_state.h says otherwise.
+#include <fmt/format.h>
+
 #include <utility>
 
 #include "client/config/reader_state.h"
@@ -12,23 +14,78 @@ void Reader::State::Report(std::int64_t version, std::string_view what, std::str
   if (presence == Presence::kObserver) return;
   // Without a consumer, the answer shows that the process is alive.
   const auto checked = consumer != nullptr && requested_check ? passed_check : requested_check;
-  reporter->Report(ToJson(InstanceReport{{.version = version,
-                                          .state = std::string(what),
-                                          .reason = std::move(reason),
-                                          .labels = instance.labels},
-                                         request.layers,
-                                         name_shared,
-                                         checked,
-                                         unhealthy_before}),
-                   /*may_wait=*/from_events && what == "applied");
+  last_report = InstanceReport{{.version = version,
+                                .state = std::string(what),
+                                .reason = std::move(reason),
+                                .labels = instance.labels}};
+  last_report->layers = request.layers;
+  last_report->checked = checked;
+  last_report->unhealthy_before = unhealthy_before;
+  SendReport(/*may_wait=*/from_events && what == "applied");
+}
+
+void Reader::State::SendReport(bool may_wait) {
+  if (!last_report.has_value()) return;
+  last_report->shared_name = name_shared;
+  last_report->health_check = HasHealthCheck();
+  // A user who may no longer read the configuration may still be able to write the report.
+  const std::string denial(absl::IsPermissionDenied(read_error) ? read_error.message() : "");
+  {
+    const std::lock_guard lock(mutex);
+    last_report->trouble = JoinTroubles({denial, file_trouble});
+  }
+  reporter->Report(ToJson(*last_report), may_wait);
+}
+
+std::string JoinTroubles(std::initializer_list<std::string> parts) {
+  std::string joined;
+  for (const std::string& part : parts) {
+    if (!part.empty()) joined += (joined.empty() ? "" : "; ") + part;
+  }
+  return joined;
+}
+
+std::string Reader::State::Faults() const {
+  std::string denied;
+  if (report_denied) {
+    denied = fmt::format(
+        "no permission to write under {}, so this instance is missing from status and rollouts",
+        ReportsPrefix(request.name, request.instance));
+  }
+  std::string shared;
+  if (name_shared) {
+    shared = fmt::format(
+        "another process also reads {} as the instance {}, so rollouts count both as one; give "
+        "each process its own instance name",
+        request.name, request.instance);
+  }
+  return JoinTroubles({file_trouble, denied, shared});
+}
+
+void Reader::State::ShowCondition() {
+  if (left) return;
+  SendReport();
+  {
+    const std::lock_guard lock(mutex);
+    std::optional<ConfigStaleness> now = freshness.staleness();
+    std::string faults = Faults();
+    if (now == staleness && faults == trouble) return;
+    staleness = std::move(now);
+    trouble = std::move(faults);
+  }
+  if (!is_open) return;
+  run_aside([state = shared_from_this()] { static_cast<void>(state->Step(&State::Announce)); });
 }
 
 std::unique_ptr<Reporter> Reader::State::MakeReporter() {
   return std::make_unique<Reporter>(
       &core, ReportsPrefix(request.name, request.instance),
       [this](const absl::Status& sent) {
-        const std::lock_guard lock(mutex);
-        report_denied = consumer != nullptr && absl::IsPermissionDenied(sent);
+        {
+          const std::lock_guard lock(mutex);
+          report_denied = absl::IsPermissionDenied(sent);
+        }
+        ShowCondition();
       },
       [this](bool shared) { SetNameShared(shared); });
 }
@@ -39,7 +96,7 @@ void Reader::State::SetNameShared(bool shared) {
     const std::lock_guard lock(mutex);
     name_shared = shared;
   }
-  ReportOutcome();
+  ShowCondition();
 }
 
 bool Reader::State::IsInUse(const Failing& report) const {
@@ -71,6 +128,7 @@ void Reader::State::SetNote(const std::weak_ptr<State>& weak, std::string note) 
     if (state->left) return;
     state->note = note;
     state->ReportOutcome();
+    state->SendReport();  // the consumer's facts also count while a version is tried
   });
 }
 

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <functional>
+#include <initializer_list>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -10,6 +11,8 @@
 #include <utility>
 
 #include "client/config/reader.h"
+#include "client/config/reader_freshness.h"
+#include "client/config/reader_mutex.h"
 #include "client/recipes/key_watch.h"
 
 namespace conclave::config {
@@ -19,9 +22,11 @@ struct Verdict {
   std::string refusal;     // why they are not used; empty: they are
   bool on_trial = false;   // the file is to be told when the process has run long enough
   bool cancelled = false;  // the consumer is about to exit, so there is no verdict
+  // Set if the first value is a cached one instead: when the store last had that.
+  std::optional<std::int64_t> cached_ms = {};
 };
 
-struct Reader::State {
+struct Reader::State : std::enable_shared_from_this<State> {
   State(core::Core& the_core, internal::ConfigRequest the_request,
         std::shared_ptr<Consumer> the_consumer, Presence the_presence)
       : core(the_core),
@@ -49,6 +54,10 @@ struct Reader::State {
   bool ended = false;          // steps that are still queued do nothing
   std::optional<Texts> used;   // what the value was made of
   std::function<void()> tell;  // the listener, once the step is over: it may end the reader
+  std::shared_ptr<const void> in_effect;  // the last value that the consumer has activated
+  std::optional<ConfigStaleness> announced_staleness;
+  std::string announced_trouble;
+  internal::ConfigHandle::StalenessChanged staleness_listener;
 
   template <typename Result>
   Result Step(Result (State::*step)(const Texts&), const Texts& texts = {});
@@ -68,6 +77,8 @@ struct Reader::State {
     absl::Status status;
   };
   Activation Activate(const Texts&);
+  // Notifies the consumer or the listener of a change in staleness or trouble.
+  absl::Status Announce(const Texts&);
   absl::Status CheckHealth(const Texts&) { return consumer->CheckHealth(); }
 
   // ---- Lane. ----
@@ -79,12 +90,15 @@ struct Reader::State {
   ServiceHealth health;
   std::optional<std::int64_t> requested_check;  // Stage::check, while the instance is in a stage
   std::int64_t passed_check = 0;
+  bool is_open = false;  // Open has its first value
   bool answered = false;
+  Freshness freshness;
   bool from_events = false;  // set while a change that needed no read is taken
   absl::Status read_error;   // of the last read
   Activation activation;     // the last one
   std::uint64_t activator = 0;
   std::unique_ptr<Reporter> reporter;
+  std::optional<InstanceReport> last_report;
   std::uint64_t follower = 0;
   bool left = false;
   std::optional<Texts> judged;
@@ -100,6 +114,8 @@ struct Reader::State {
   };
   std::optional<Failing> failing;  // from ReportFailing, until another version is in use
 
+  // Ends Open, which has found a value.
+  void Begin();
   static Co<void> Follow(std::shared_ptr<State> state);
   // Has the consumer put each new value into effect and check it, also while no server answers.
   static Co<void> KeepActive(std::shared_ptr<State> state);
@@ -115,6 +131,9 @@ struct Reader::State {
   static Co<void> LeaveSoon(std::shared_ptr<State> state);
   void Report(std::int64_t version, std::string_view what, std::string reason = "",
               bool unhealthy_before = false);
+  // Adds the reader's own condition to `last_report`, and writes it if it has changed.
+  void SendReport(bool may_wait = false);
+  bool HasHealthCheck() const { return consumer != nullptr && consumer->facts().has_health_check; }
   bool IsInUse(const Failing& report) const;
   // Reports what became of `judged`.
   void ReportOutcome();
@@ -124,28 +143,38 @@ struct Reader::State {
   bool MayAcceptLater() const { return consumer != nullptr && judged && !rejection.empty(); }
   std::unique_ptr<Reporter> MakeReporter();
   void SetNameShared(bool shared);
+  Freshness::Time Now() const { return {core.lane().Now(), core.clock().WallMilliseconds()}; }
+  // Passes a change in staleness or trouble on to the service and to the report.
+  void ShowCondition();
   void SetReadError(const absl::Status& error);
   // Why these are not used; empty: they are.
   void Refuse(const Texts& texts, std::string reason);
+  // Returns why the value is not the stored one, or an empty string.
+  std::string WhyNotUsed() const;
 
   // ---- Any thread. ----
 
-  mutable std::mutex mutex;
+  mutable ReaderMutex mutex;
   std::shared_ptr<const void> value;
   std::shared_ptr<const void> first_value;  // that Open gave
   ConfigState shown;
-  std::string file_trouble;
-  bool report_denied = false;  // only set for a consumer
-  bool name_shared = false;    // only the lane writes it, and so reads it without the mutex
+  std::string open_trouble;  // why the file was of no use at the start
+  std::string file_trouble;  // why it cannot be written now
+  bool report_denied = false;
+  bool name_shared = false;  // only the lane writes it, and so reads it without the mutex
   bool in_touch = false;
   std::int64_t confirmed_ms = 0;  // when the store last had what is shown, by the wall clock
   internal::ConfigHandle::Changed listener;
+  std::optional<ConfigStaleness> staleness;
+  std::string trouble;  // Faults(), as of the last ShowCondition
 
   std::shared_ptr<const void> Value() const {
     const std::lock_guard lock(mutex);
     return value;
   }
-  void SetTouch(bool now_in_touch, std::string trouble);
+  void SetTouch(bool now_in_touch, std::string error);
+  // Describes the faults that do not make the value stale. Needs the mutex.
+  std::string Faults() const;
 };
 
 template <typename Result>
@@ -160,5 +189,8 @@ Result Reader::State::Step(Result (State::*step)(const Texts&), const Texts& tex
   if (listener_call) listener_call();
   return *std::move(result);
 }
+
+// Returns the parts that are not empty, separated by semicolons.
+std::string JoinTroubles(std::initializer_list<std::string> parts);
 
 }  // namespace conclave::config

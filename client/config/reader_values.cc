@@ -13,16 +13,16 @@ absl::Status Reader::State::OpenFile(const Texts&) {
   absl::Status opened = file.Open();
   if (!opened.ok() && !absl::IsNotFound(opened)) {
     const std::lock_guard lock(mutex);
-    file_trouble = std::string(opened.message());
+    open_trouble = std::string(opened.message());
   }
   return opened;
 }
 
 void Reader::State::Save() {
   const absl::Status saved = file.Save();
-  if (saved.ok()) return;
   const std::lock_guard lock(mutex);
-  file_trouble = std::string(saved.message());
+  if (std::exchange(file_trouble, std::string(saved.message())) == saved.message()) return;
+  core.Post([state = shared_from_this()] { state->ShowCondition(); });
 }
 
 absl::StatusOr<std::shared_ptr<const void>> Reader::State::Accept(const Texts& texts) const {
@@ -52,7 +52,11 @@ Verdict Reader::State::Judge(const Texts& texts) {
     verdict.refusal = fmt::format("two consecutive processes died within {} s of applying it",
                                   kTrialTime / Seconds(1));
   }
-  if (used.has_value() && SameVersion(*used, chosen.texts)) return verdict;
+  if (used.has_value() && SameVersion(*used, chosen.texts)) {
+    const std::lock_guard lock(mutex);
+    if (!fell_back) shown.source = ConfigSource::kStore;
+    return verdict;
+  }
   absl::StatusOr<std::shared_ptr<const void>> accepted = Accept(chosen.texts);
   if (!accepted.ok()) {
     file.trials() = before;
@@ -61,6 +65,7 @@ Verdict Reader::State::Judge(const Texts& texts) {
             .on_trial = before.on_trial(),
             .cancelled = absl::IsCancelled(accepted.status())};
   }
+  if (fell_back && !used.has_value()) verdict.cached_ms = chosen.confirmed_ms;
   used = chosen.texts;
   Use(*std::move(accepted), {.version = chosen.texts.version, .revision = chosen.texts.revision});
   return verdict;
@@ -100,8 +105,9 @@ absl::Status Reader::State::UseFallback(const Texts&) {
 }
 
 void Reader::State::Use(std::shared_ptr<const void> now, const ConfigState& from) {
+  std::shared_ptr<const void> before;  // its destructor is the user's, so it outlives the lock
   const std::lock_guard lock(mutex);
-  std::shared_ptr<const void> before = std::exchange(value, now);
+  before = std::exchange(value, now);
   shown.version = from.version;
   shown.revision = from.revision;
   shown.source = from.source;
@@ -113,7 +119,28 @@ void Reader::State::Use(std::shared_ptr<const void> now, const ConfigState& from
 Reader::State::Activation Reader::State::Activate(const Texts&) {
   std::shared_ptr<const void> now = Value();
   absl::Status status = consumer->Activate(now.get());
+  if (status.ok()) in_effect = now;
+  static_cast<void>(Announce({}));
   return {std::move(now), std::move(status)};
+}
+
+absl::Status Reader::State::Announce(const Texts&) {
+  std::optional<ConfigStaleness> now;
+  std::string trouble_now;
+  {
+    const std::lock_guard lock(mutex);
+    now = staleness;
+    trouble_now = trouble;
+  }
+  if (std::exchange(announced_trouble, trouble_now) != trouble_now && consumer != nullptr) {
+    consumer->OnTrouble(trouble_now);
+  }
+  // The service is not current before it has the current value.
+  if (!now.has_value() && consumer != nullptr && in_effect != Value()) return absl::OkStatus();
+  if (std::exchange(announced_staleness, now) == now) return absl::OkStatus();
+  if (consumer != nullptr) consumer->OnStaleness(now);
+  if (staleness_listener) tell = [call = staleness_listener, now] { call(now); };
+  return absl::OkStatus();
 }
 
 void Reader::State::EndTrial(void (Trials::*end)()) {

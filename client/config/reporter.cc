@@ -77,7 +77,8 @@ Co<void> Reporter::Run(Core& core, std::shared_ptr<State> state) {
   core::Backoff pause;
   while (true) {
     const bool lost = state->lease != nullptr && state->lease->state() == SessionState::kLost;
-    if (state->stored == state->number && !lost) {
+    if (lost) state->stored = 0;  // the key has gone with the lease
+    if (state->stored == state->number) {
       std::unique_ptr<Lease::Listener> listener;
       if (state->lease != nullptr) {
         listener =

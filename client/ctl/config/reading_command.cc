@@ -1,5 +1,6 @@
 #include "client/ctl/config/reading_command.h"
 
+#include <fmt/chrono.h>
 #include <fmt/format.h>
 #include <poll.h>
 #include <sys/eventfd.h>
@@ -7,6 +8,7 @@
 #include <array>
 #include <atomic>
 #include <cstdlib>
+#include <ctime>
 #include <functional>
 #include <mutex>
 #include <utility>
@@ -16,7 +18,6 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "base/posix_scoped_fd.h"
-#include "client/config/consumer.h"
 #include "client/core/follow_members.h"
 #include "client/ctl/config/names.h"
 #include "client/ctl/config/texts.h"
@@ -44,16 +45,6 @@ ConfigLabels LabelsOfFlag(const std::string& flag) {
   return labels;
 }
 
-// Rewords the connection errors among the lines of a reader's state.
-std::string PlainTrouble(const std::string& trouble) {
-  std::vector<std::string> lines = absl::StrSplit(trouble, '\n');
-  for (std::string& line : lines) {
-    if (absl::StrContains(line, "cannot connect to "))
-      line = Tool::TextOf(absl::UnavailableError(line));
-  }
-  return absl::StrJoin(lines, "\n");
-}
-
 std::string WhyUnavailable(const ConfigState& state) {
   if (state.refused) return state.refused->reason;
   return state.trouble.empty() ? "no server answered in time" : PlainTrouble(state.trouble);
@@ -63,11 +54,22 @@ void WarnLines(std::string_view text) { PrintError("Warning: {}\n", VisibleLines
 
 }  // namespace
 
+std::string PlainTrouble(const std::string& trouble) {
+  std::vector<std::string> lines = absl::StrSplit(trouble, '\n');
+  for (std::string& line : lines) {
+    if (absl::StrContains(line, "cannot connect to "))
+      line = Tool::TextOf(absl::UnavailableError(line));
+  }
+  return absl::StrJoin(lines, "\n");
+}
+
 // Passes the reader's calls to the command. The reader may keep it after the command has returned.
 class ReadingCommand::Adapter : public config::Consumer {
  public:
-  Adapter(ReadingCommand* command, const Signals* signals, bool once)
+  Adapter(ReadingCommand* command, std::string name, const Signals* signals, bool once)
       : command_(command),
+        name_(std::move(name)),
+        facts_(command->facts_),
         signals_(signals),
         once_(once),
         policy_{*command->health_.interval, *command->health_.start_period,
@@ -78,7 +80,11 @@ class ReadingCommand::Adapter : public config::Consumer {
   }
   // Only for the thread of Follow, once the reader is open.
   void SetNote(const std::string& note) {
-    if (std::exchange(note_, note) != note) set_note_(ForReport(note));
+    const config::ServiceFacts now = facts();
+    if (note == note_ && now == noted_facts_) return;
+    note_ = note;
+    noted_facts_ = now;
+    set_note_(ForReport(note));
   }
 
   absl::StatusOr<std::shared_ptr<const void>> Accept(const config::Texts& texts,
@@ -120,6 +126,21 @@ class ReadingCommand::Adapter : public config::Consumer {
   }
   config::HealthPolicy health_policy() const override { return policy_; }
 
+  config::ServiceFacts facts() const override {
+    const std::lock_guard lock(facts_->mutex);
+    return facts_->value;
+  }
+
+  void OnStaleness(const std::optional<ConfigStaleness>& now) override {
+    const std::lock_guard lock(mutex_);
+    if (!once_ && !IsOver()) command_->OnStaleness(name_, now);
+  }
+
+  void OnTrouble(const std::string& trouble) override {
+    const std::lock_guard lock(mutex_);
+    if (!once_ && !IsOver()) command_->OnTrouble(trouble);
+  }
+
   void OnRejected(const std::string& reason) override {
     if (!once_) WarnLines("refused: " + reason);
   }
@@ -159,6 +180,8 @@ class ReadingCommand::Adapter : public config::Consumer {
 
   std::mutex mutex_;
   ReadingCommand* command_;
+  const std::string name_;
+  const std::shared_ptr<const SharedFacts> facts_;
   const Signals* const signals_;
   const bool once_;
   const config::HealthPolicy policy_;
@@ -168,6 +191,7 @@ class ReadingCommand::Adapter : public config::Consumer {
   std::optional<Failure> failure_;
   std::function<void(std::string)> set_note_;
   std::string note_;
+  config::ServiceFacts noted_facts_;
   const ScopedFd failed_{eventfd(0, EFD_CLOEXEC)};
 };
 
@@ -187,6 +211,19 @@ void ReadingCommand::AddFlags(Flags& flags) {
                "failed checks after which the service is failing");
   flags.Seconds("--health-start-period", health_.start_period,
                 "ignore failures for this time after a reload, until the first success");
+}
+
+void ReadingCommand::OnStaleness(const std::string& name,
+                                 const std::optional<ConfigStaleness>& now) {
+  if (!now) return PrintNotice(name + " is current again");
+  const std::time_t since = std::chrono::system_clock::to_time_t(now->since);
+  WarnLines(fmt::format("{} is stale since {:%FT%TZ}: {}", name, fmt::gmtime(since),
+                        PlainTrouble(now->reason)));
+}
+
+void ReadingCommand::SetHasHealthCheck() {
+  const std::lock_guard lock(facts_->mutex);
+  facts_->value.has_health_check = true;
 }
 
 void ReadingCommand::ExitWithConsumer() { std::_Exit(kIo); }
@@ -210,7 +247,8 @@ int ReadingCommand::Follow(Tool& tool, const std::string& name, Mode mode, const
                                   .cache_dir = cache_dir_,
                                   .fallback = std::make_shared<const std::string>(),
                                   .start_timeout = timeout};
-  const auto adapter = std::make_shared<Adapter>(this, &signals, once);
+  if (!health_.commands.empty()) SetHasHealthCheck();
+  const auto adapter = std::make_shared<Adapter>(this, name, &signals, once);
   const absl::Cleanup close_adapter = [&] {
     adapter->Close();
     // The signal was left pending until now, so that running commands could see it.

@@ -3,10 +3,13 @@
 #pragma once
 
 #include <chrono>
+#include <memory>
+#include <mutex>
 #include <optional>
 #include <string>
 
 #include "absl/status/statusor.h"
+#include "client/config/consumer.h"
 #include "client/ctl/command.h"
 #include "client/ctl/elect/health_check.h"
 #include "client/ctl/guard/signals.h"
@@ -15,6 +18,9 @@
 #include "nlohmann/json.hpp"
 
 namespace conclave::ctl {
+
+// Rewords the connection errors among the lines of a reader's state.
+std::string PlainTrouble(const std::string& trouble);
 
 class ReadingCommand : public Command {
  public:
@@ -45,6 +51,9 @@ class ReadingCommand : public Command {
   virtual bool MayHaveOwnSecrets() const { return false; }
   // Called once if the command starts without a usable version.
   virtual void OnUnavailable(const std::string& /*cause*/) {}
+  // Called as the functions of config::Consumer are, and never with kOnce. The first one logs.
+  virtual void OnStaleness(const std::string& name, const std::optional<ConfigStaleness>& now);
+  virtual void OnTrouble(const std::string& /*trouble*/) {}
   // Called before the reader reports that it leaves in good order.
   virtual void BeforeLeaving() {}
   // Exits at once, because the process that uses the value has gone. Rollouts and the cache then
@@ -60,6 +69,9 @@ class ReadingCommand : public Command {
   // thread that called Follow, concurrently with Prepare and Apply, and never with kOnce.
   virtual Pause Maintain() { return {}; }
 
+  // Makes the reports say that CheckHealth examines the service. Any thread.
+  void SetHasHealthCheck();
+
   // Returns true if --instance or --labels is given.
   bool HasIdentity() const { return !instance_.empty() || !labels_.empty(); }
   const HealthFlags& health() const { return health_; }
@@ -71,10 +83,16 @@ class ReadingCommand : public Command {
 
  private:
   class Adapter;
+  // The reader reads the facts on the I/O thread, also after the command has returned.
+  struct SharedFacts {
+    mutable std::mutex mutex;
+    config::ServiceFacts value;
+  };
 
   int ApplyOnce(const internal::ConfigHandle& reader, const std::string& name,
                 const Signals& signals);
 
+  const std::shared_ptr<SharedFacts> facts_ = std::make_shared<SharedFacts>();
   std::string layers_;
   std::string instance_;
   std::string labels_;

@@ -33,7 +33,7 @@ class ServiceReader : public ReadingCommand {
     // A service manager sends the service's signals to this process too.
     for (const int signal : {SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2}) std::signal(signal, SIG_IGN);
     const Signals signals;
-    Notify({"ready", "1"});
+    Notify({"ready", "1", "own-check"});
     try {
       RequirePassword(tool.options());
       health().Validate(health());  // the service's own check also uses the other flags
@@ -66,6 +66,17 @@ class ServiceReader : public ReadingCommand {
   }
 
   void OnUnavailable(const std::string& cause) override { Notify({"unavailable", cause}); }
+
+  void OnStaleness(const std::string&, const std::optional<ConfigStaleness>& now) override {
+    if (!now) return Notify({"current"});
+    const std::int64_t since_ms = now->since.time_since_epoch().count();
+    Notify({"stale", std::to_string(since_ms), PlainTrouble(now->reason)});
+  }
+
+  void OnTrouble(const std::string& trouble) override {
+    if (trouble.empty()) return Notify({"trouble"});
+    Notify({"trouble", trouble});
+  }
 
   Pause Maintain() override {
     const std::lock_guard lock(mutex_);
@@ -120,6 +131,7 @@ class ServiceReader : public ReadingCommand {
       if (!std::exchange(closing_, true)) kill(getpid(), SIGTERM);  // which ends Follow
       return;
     }
+    if (line == "own-check") return SetHasHealthCheck();
     const auto fields = DecodeLine(line);
     if (answer_ || !fields || (line != "ok" && fields->front() != "failed")) {
       channel_.Send({"error", "unexpected line " + Quoted(line.substr(0, 80))});

@@ -21,7 +21,7 @@ public final class Settings {
 
   /** Serves one request. An exception rejects the version, or fails the health check. */
   private static void handle(String[] fields) {
-    if (fields[0].equals("check")) return; // throw while the service is unhealthy
+    if (fields[0].equals("check")) return; // throw while the service is unhealthy, and send `own-check` once
     Limits limits = parse(decode(fields[2]));
     if (limits.per_second() <= 0) throw new IllegalArgumentException("per_second must be above 0");
     if (fields[0].equals("apply")) {
@@ -54,7 +54,7 @@ public final class Settings {
       String[] fields = line.split(" ", -1);
       switch (fields[0]) {
         case "validate", "apply", "check" -> input.println(answer(fields));
-        case "unavailable", "error" -> System.err.println(decode(fields[1]));
+        case "stale", "current", "trouble", "unavailable", "error" -> System.err.println(decode(line));
         default -> { }
       }
     }

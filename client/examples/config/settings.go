@@ -27,7 +27,7 @@ var current atomic.Pointer[Limits]
 // handle serves one request. An error rejects the version, or fails the health check.
 func handle(fields []string) error {
 	if fields[0] == "check" {
-		return nil // return an error while the service is unhealthy
+		return nil // return an error while the service is unhealthy, and send `own-check` once
 	}
 	var limits Limits
 	if err := json.Unmarshal([]byte(fields[2]), &limits); err != nil {
@@ -75,8 +75,8 @@ func follow(ctx context.Context, arguments ...string) error {
 			} else {
 				fmt.Fprintln(input, "ok")
 			}
-		case "unavailable", "error":
-			log.Print(fields[1])
+		case "stale", "current", "trouble", "unavailable", "error":
+			log.Print(strings.Join(fields, " "))
 		}
 	}
 	return child.Wait()

@@ -69,6 +69,17 @@ struct ConfigState {
   std::string trouble = {};
 };
 
+// Why the current value may differ from the stored one. A value is stale after ten seconds without
+// a server that has a quorum. It is stale at once if the user may no longer read it, if the stored
+// version was rejected or deleted, or if Open has returned the cached version or the fallback.
+struct ConfigStaleness {
+  // When the value was last known to match the store. For the fallback, when Open returned it.
+  std::chrono::time_point<std::chrono::system_clock, std::chrono::milliseconds> since = {};
+  std::string reason = {};
+
+  friend bool operator==(const ConfigStaleness&, const ConfigStaleness&) = default;
+};
+
 template <typename T>
 struct ConfigOptions {
   // The layers to merge into the document, such as {"eu", "host7"}. Later layers win.
@@ -171,6 +182,9 @@ class ConfigHandle {
   using Changed = std::function<void(const std::shared_ptr<const void>& before,
                                      const std::shared_ptr<const void>& now)>;
   void OnChange(const Changed& changed) const;
+  std::optional<ConfigStaleness> staleness() const;
+  using StalenessChanged = std::function<void(const std::optional<ConfigStaleness>& now)>;
+  void OnStaleness(const StalenessChanged& changed) const;
   void ReportFailing(std::string_view reason) const;
 
  private:
@@ -183,6 +197,9 @@ class ConfigHandle {
 // A configuration that follows the store. Movable. Any thread may call its functions.
 // Destroy it before the process exits. Otherwise an exit within ten seconds of a change counts as a
 // crash that the new version caused.
+//
+// A child of fork keeps the value that it inherits and gets no updates, so it is stale from the fork
+// on, and no callback runs. Create the Client after the fork, or call exec.
 template <typename T>
 class Config {
  public:
@@ -203,6 +220,8 @@ class Config {
   std::shared_ptr<const T> Get() const { return std::static_pointer_cast<const T>(handle_.Get()); }
   // Returns the value's version, source and age, and the last problem. Does no I/O.
   ConfigState state() const { return handle_.state(); }
+  // Returns since when and why the value is stale, or nothing while it is current. Does no I/O.
+  std::optional<ConfigStaleness> staleness() const { return handle_.staleness(); }
 
   // Calls `changed` on the client's callback thread for each new value, and at once if there has
   // been one since Open. A second function takes the place of the first.
@@ -211,6 +230,12 @@ class Config {
                                                     const std::shared_ptr<const void>& now) {
       changed(*static_cast<const T*>(before.get()), *static_cast<const T*>(now.get()));
     });
+  }
+
+  // Calls `changed` on the client's callback thread when the result of staleness() changes, and at
+  // once if the value is stale. A second function takes the place of the first.
+  void OnStaleness(std::function<void(const std::optional<ConfigStaleness>& now)> changed) const {
+    handle_.OnStaleness(changed);
   }
 
   // Reports to operators and to a rollout that this value works badly. Does not block or fail.
