@@ -4,7 +4,7 @@ conclave_library(conclave_config_last_good SOURCES last_good.cc DEPS conclave_co
 # Reading, writing and rolling out configurations.
 conclave_library(conclave_client_config
   SOURCES config.cc conversion.cc core_backend.cc name_check.cc reporter.cc conductor.cc config_store.cc
-    reader.cc reader_follow.cc reader_freshness.cc reader_mutex.cc reader_reports.cc reader_values.cc reading_watch.cc service_health.cc
+    last_good_review.cc reader.cc reader_cache.cc reader_follow.cc reader_freshness.cc reader_mutex.cc reader_reports.cc reader_values.cc reading_watch.cc service_health.cc
   DEPS conclave_client_recipes conclave_config_check conclave_config_last_good conclave_config_records conclave_config_store conclave_config_text nlohmann_json::nlohmann_json
   OWN fmt::fmt)
 

@@ -116,6 +116,40 @@ void Trials::Pass() {
   phase_ = Phase::kTrial;
 }
 
+void Trials::Forget(const Texts& withdrawn) {
+  const auto is_it = [&withdrawn](const std::optional<SavedTexts>& saved) {
+    return saved.has_value() && SameVersion(saved->texts, withdrawn);
+  };
+  if (is_it(passed_)) {
+    DoNotFallBackTo(withdrawn);
+    passed_.reset();
+  }
+  if (!is_it(newest_)) return;
+  Trials kept;
+  kept.newest_ = kept.passed_ = passed_;
+  *this = std::move(kept);
+}
+
+void Trials::DoNotFallBackTo(const Texts& texts) {
+  if (!may_fall_back() || !SameVersion(passed_->texts, texts)) return;
+  phase_ = Phase::kGivenUp;
+  deaths_ = 0;
+}
+
+std::vector<Texts> Trials::versions() const {
+  std::vector<Texts> all;
+  if (newest_.has_value()) all.push_back(newest_->texts);
+  if (passed_.has_value() && (all.empty() || !SameVersion(all[0], passed_->texts))) {
+    all.push_back(passed_->texts);
+  }
+  return all;
+}
+
+bool Trials::may_fall_back() const {
+  return passed_.has_value() &&
+         phase_ == (deaths_ >= kDeathsMax ? Phase::kTrial : Phase::kFellBack);
+}
+
 void Trials::KeepOnly(const std::vector<std::string>& layers) {
   const auto fits = [&](const std::optional<SavedTexts>& saved) {
     return !saved.has_value() ||
@@ -185,16 +219,29 @@ LastGoodFile::LastGoodFile(FileSystem* files, std::string directory, std::string
   path_ = fmt::format("{}@{}.json", stem, Sha256Of(scope).substr(0, 16));
 }
 
-absl::Status LastGoodFile::Open() {
-  if (path_.empty()) return absl::NotFoundError("no cache_dir is set");
-  absl::Status made = files_->CreateDirectory(directory_);
-  if (!made.ok()) return made;
+void LastGoodFile::Fail(const absl::Status& error) {
+  // The lock may be that of a deleted directory, and another process may be able to write.
+  lock_.reset();
+  role_ = Role::kFailing;
+  trouble_ = "cannot write the cache: " + std::string(error.message());
+}
+
+void LastGoodFile::Lock() {
   // The lock is a directory's, and other configurations have files in this one.
   const std::string claim = path_ + ".lock";
-  if (files_->CreateDirectory(claim).ok()) {
-    absl::StatusOr<std::unique_ptr<DirectoryLock>> lock = files_->Lock(claim);
-    if (lock.ok()) lock_ = *std::move(lock);
-  }
+  absl::Status made = files_->CreateDirectory(directory_);
+  if (made.ok()) made = files_->CreateDirectory(claim);
+  if (!made.ok()) return Fail(made);
+  absl::StatusOr<std::unique_ptr<DirectoryLock>> lock = files_->Lock(claim);
+  if (!lock.ok() && !absl::IsFailedPrecondition(lock.status())) return Fail(lock.status());
+  role_ = lock.ok() ? Role::kWriter : Role::kStandby;
+  if (lock.ok()) lock_ = *std::move(lock);
+  trouble_.clear();
+}
+
+absl::Status LastGoodFile::Open() {
+  if (path_.empty()) return absl::NotFoundError("no cache_dir is set");
+  Lock();
   const bool shared =
       !shared_path_.empty() &&
       (path_ == shared_path_ || (!files_->Exists(path_) && files_->Exists(shared_path_)));
@@ -211,13 +258,28 @@ absl::Status LastGoodFile::Open() {
     trials_.KeepOnly(layers_);
     if (trials_.empty()) return absl::NotFoundError(path + " was saved with other layers");
   }
-  if (lock_ != nullptr) trials_.Start();
+  if (role_ == Role::kWriter) {
+    trials_.Start();
+  } else {
+    trials_.End();  // the trial in the file is the writer's
+  }
   return absl::OkStatus();
 }
 
 absl::Status LastGoodFile::Save() {
-  if (lock_ == nullptr) return absl::OkStatus();
-  return ReplaceFile(*files_, path_, trials_.ToJson());
+  unsaved_ = true;
+  if (role_ == Role::kFailing) Lock();
+  if (role_ == Role::kFailing) return absl::UnavailableError(trouble_);
+  if (role_ != Role::kWriter) return absl::OkStatus();
+  absl::Status written = ReplaceFile(*files_, path_, trials_.ToJson());
+  if (!written.ok()) Fail(written);
+  unsaved_ = !written.ok();
+  return written;
+}
+
+void LastGoodFile::TakeOver() {
+  if (role_ == Role::kStandby || role_ == Role::kFailing) Lock();
+  if (role_ == Role::kWriter && unsaved_) static_cast<void>(Save());  // trouble_ has the error
 }
 
 }  // namespace conclave::config

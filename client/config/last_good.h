@@ -6,8 +6,10 @@
 // something newer is published. If that does not help either, the configuration is not the cause:
 // then the store's is taken again, and deaths count once a process has run for kTrialTime.
 //
-// Of several processes with one file only the one that holds its lock counts and writes. All calls
-// block; one at a time.
+// The reader removes a version that the store has withdrawn (last_good_review.h).
+//
+// Of several processes with one file only the one that holds its lock counts and writes. Another
+// one takes over when it has exited. All calls block; one at a time.
 #pragma once
 
 #include <cstdint>
@@ -62,6 +64,15 @@ class Trials {
   // Forgets the versions that were not saved with exactly these layers, in this order.
   void KeepOnly(const std::vector<std::string>& layers);
 
+  // Forgets a version, so that no process starts with it.
+  void Forget(const Texts& withdrawn);
+  // Gives up a fallback to this version that is due or under way, but keeps the version.
+  void DoNotFallBackTo(const Texts& texts);
+
+  // Returns the saved versions, of which there are at most two.
+  std::vector<Texts> versions() const;
+  // Returns true if Choose would return the version that passed in place of the newest.
+  bool may_fall_back() const;
   bool empty() const { return !newest_.has_value(); }
   bool on_trial() const { return running_; }
   Phase phase() const { return phase_; }
@@ -83,6 +94,13 @@ class Trials {
 
 class LastGoodFile {
  public:
+  enum class Role {
+    kNone,     // nothing is kept
+    kWriter,   // this process holds the lock
+    kStandby,  // another process held it at the last attempt
+    kFailing,  // the lock or the last write has failed, and each Save tries both again
+  };
+
   // The file is DIRECTORY/NAME.json, with characters such as '/' written as %2F. With layers or a
   // key namespace it is NAME@HASH.json, so each combination has its own. An empty directory:
   // nothing is kept.
@@ -94,10 +112,19 @@ class LastGoodFile {
   // which is not used then.
   absl::Status Open();
   Trials& trials() { return trials_; }
-  // If this process holds the lock.
+  // Writes the file, unless another process is its writer.
   absl::Status Save();
+  // Tries to become the writer, and then writes what Save could not.
+  void TakeOver();
+
+  Role role() const { return role_; }
+  // Returns why the role is kFailing, or an empty string.
+  const std::string& trouble() const { return trouble_; }
 
  private:
+  void Lock();
+  void Fail(const absl::Status& error);
+
   FileSystem* const files_;
   const std::string directory_;
   const std::vector<std::string> layers_;
@@ -105,6 +132,9 @@ class LastGoodFile {
   // Earlier releases wrote NAME.json with any layers. Empty with a namespace, which they lacked.
   std::string shared_path_;
   std::unique_ptr<DirectoryLock> lock_;
+  Role role_ = Role::kNone;
+  std::string trouble_;
+  bool unsaved_ = false;
   Trials trials_;
 };
 

@@ -49,15 +49,9 @@ Co<absl::StatusOr<std::shared_ptr<Reader>>> Reader::Open(Core& core,
     co_await state->settled.Wait(end - core.lane().Now());
   }
   if (reader->value() == nullptr) {
-    Co<absl::Status> use = core::Aside<absl::Status>(
-        core, state->run_aside, [state] { return state->Step(&State::UseFile); });
-    const absl::Status used = co_await use;
+    Co<absl::Status> start = State::StartWithoutStore(state);
+    const absl::Status used = co_await start;
     if (file.ok()) file = used;
-  }
-  if (reader->value() == nullptr) {
-    Co<absl::Status> use = core::Aside<absl::Status>(
-        core, state->run_aside, [state] { return state->Step(&State::UseFallback); });
-    static_cast<void>(co_await use);
   }
   state->run_aside = core::AsideAsCallback(core);
   state->first_value = reader->value();
@@ -80,6 +74,22 @@ Co<absl::StatusOr<std::shared_ptr<Reader>>> Reader::Open(Core& core,
   co_return absl::FailedPreconditionError(text);
 }
 
+Co<absl::Status> Reader::State::StartWithoutStore(std::shared_ptr<State> state) {
+  if (state->store_view.has_value()) {
+    // After an error no server answers, which is the case that the cache is for.
+    Co<absl::Status> review = ReviewCache(state);
+    static_cast<void>(co_await review);
+  }
+  Co<absl::Status> use_file = core::Aside<absl::Status>(
+      state->core, state->run_aside, [state] { return state->Step(&State::UseFile); });
+  const absl::Status used = co_await use_file;
+  if (used.ok()) co_return used;
+  Co<absl::Status> use_fallback = core::Aside<absl::Status>(
+      state->core, state->run_aside, [state] { return state->Step(&State::UseFallback); });
+  static_cast<void>(co_await use_fallback);
+  co_return used;
+}
+
 void Reader::State::Begin() {
   std::int64_t last_current_ms = core.clock().WallMilliseconds();
   bool from_store = false;
@@ -87,12 +97,14 @@ void Reader::State::Begin() {
     const std::lock_guard lock(mutex);
     if (shown.source != ConfigSource::kFallback) last_current_ms = confirmed_ms;
     from_store = shown.source == ConfigSource::kStore && !shown.refused.has_value();
+    if (file_value_on_trial) trial_ends = After(core.lane().Now(), kTrialTime);
   }
   if (!from_store) freshness.OnStartWithout(read_error, last_current_ms);
   ShowCondition();
   is_open = true;
   // Callbacks run in order, so a consumer is notified before the first activation.
   run_aside([state = shared_from_this()] { static_cast<void>(state->Step(&State::Announce)); });
+  if (!request.cache_dir.empty()) cache_keeper = core.Start(KeepCache(shared_from_this()));
   if (consumer == nullptr) return;
   new_value.Set();
   activator = core.Start(KeepActive(shared_from_this()));
@@ -102,6 +114,7 @@ Co<void> Reader::State::End(std::shared_ptr<State> state, core::RunAside run) {
   if (state->follower == 0) co_return;
   state->core.Stop(std::exchange(state->follower, 0));
   state->core.Stop(std::exchange(state->activator, 0));
+  state->core.Stop(std::exchange(state->cache_keeper, 0));
   Co<bool> end = core::Aside<bool>(state->core, std::move(run), [state] {
     state->EndTrial(&Trials::End);
     return true;

@@ -70,12 +70,17 @@ std::string Reader::State::WhyNotUsed() const {
 
 Co<void> Reader::State::Use(std::shared_ptr<State> state, Texts texts) {
   State& self = *state;
+  // The trial of the previous version must not end after that of this one has begun.
+  const Instant trial_ends = std::exchange(self.trial_ends, kNever);
   Co<Verdict> judge = core::Aside<Verdict>(
       self.core, self.run_aside, [state, texts] { return state->Step(&State::Judge, texts); });
   const Verdict verdict = co_await judge;
-  if (verdict.cancelled) co_return;
-  self.trial_ends.reset();
-  if (verdict.on_trial) self.trial_ends = After(self.core.lane().Now(), kTrialTime);
+  self.cache_work.Set();
+  if (verdict.cancelled) {
+    self.trial_ends = trial_ends;
+    co_return;
+  }
+  self.trial_ends = verdict.on_trial ? After(self.core.lane().Now(), kTrialTime) : kNever;
   self.Refuse(texts, verdict.refusal);
   if (verdict.cached_ms.has_value()) {
     const std::lock_guard lock(self.mutex);
@@ -170,20 +175,32 @@ Co<bool> Reader::State::Take(std::shared_ptr<State> state, Reading reading) {
   co_return reported;
 }
 
-// Of the keys, after `revision`. Meanwhile the trial may end.
+// Waits for a change of the keys after `revision`.
 Co<void> Reader::State::WaitForChange(std::shared_ptr<State> state, const core::KeyWatch& watch,
                                       std::int64_t revision, Duration longest) {
   State& self = *state;
   const Instant end = After(self.core.lane().Now(), longest);
   while (!watch.over() && watch.newest() <= revision) {
-    const Instant now = self.core.lane().Now();
-    if (now >= end) co_return;
-    if (self.trial_ends.has_value() && now >= *self.trial_ends) {
-      self.trial_ends.reset();
-      self.run_aside([state] { state->EndTrial(&Trials::Pass); });
-    }
-    co_await self.changed.Wait(std::min(end, self.trial_ends.value_or(end)) - now);
+    if (self.core.lane().Now() >= end) co_return;
+    co_await self.changed.WaitUntil(end);
   }
+}
+
+Co<absl::StatusOr<Reading>> Reader::State::ReadStore(std::shared_ptr<State> state) {
+  State& self = *state;
+  CoreBackend backend(&self.core, core::kRepeatedCall);
+  Co<absl::StatusOr<Reading>> read = Read(backend, self.request.name, self.request.layers);
+  absl::StatusOr<Reading> reading = co_await read;
+  if (!reading.ok() || self.answered) co_return reading;
+  {
+    const std::lock_guard lock(self.mutex);
+    if (!self.may_fall_back) co_return reading;
+  }
+  self.SetStoreView(*reading);
+  Co<absl::Status> review = ReviewCache(state);
+  const absl::Status reviewed = co_await review;
+  if (!reviewed.ok()) co_return reviewed;
+  co_return reading;
 }
 
 Co<void> Reader::State::Follow(std::shared_ptr<State> state) {
@@ -191,12 +208,11 @@ Co<void> Reader::State::Follow(std::shared_ptr<State> state) {
   std::unique_ptr<core::KeyWatch> watch;
   core::Backoff pause;
   Duration retry = kRetryFirst;
-  CoreBackend backend(&self.core, core::kRepeatedCall);
   Reading reading;
   while (true) {
     if (!self.from_events) {
       self.freshness.OnDoubt(self.Now());
-      Co<absl::StatusOr<Reading>> read = Read(backend, self.request.name, self.request.layers);
+      Co<absl::StatusOr<Reading>> read = ReadStore(state);
       absl::StatusOr<Reading> next = co_await read;
       self.SetReadError(next.status());
       if (!next.ok()) {
@@ -209,11 +225,16 @@ Co<void> Reader::State::Follow(std::shared_ptr<State> state) {
     }
     if (watch == nullptr || watch->over()) {
       watch = WatchReading(self.core, reading, self.request.layers, self.changed);
+      self.reviews.clear();  // the cluster may have been restored
     }
+    self.SetStoreView(reading);
     Co<bool> take = Take(state, reading);
     const bool reported = co_await take;
     self.from_events = false;
-    self.freshness.OnTaken(self.WhyNotUsed(), self.Now());
+    // The consumer may have skipped the first version.
+    const bool has_verdict = self.judged.has_value() || !self.told_rejection.empty();
+    if (has_verdict) self.freshness.OnTaken(self.WhyNotUsed(), self.Now());
+    self.ReviewSoon();
     self.ShowCondition();
     self.answered = true;
     self.settled.Set();

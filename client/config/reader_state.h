@@ -9,7 +9,9 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
+#include "client/config/last_good_review.h"
 #include "client/config/reader.h"
 #include "client/config/reader_freshness.h"
 #include "client/config/reader_mutex.h"
@@ -26,6 +28,13 @@ struct Verdict {
   std::optional<std::int64_t> cached_ms = {};
 };
 
+// The state of the store that a cached version is compared with.
+struct StoreView {
+  std::optional<Texts> offered = {};  // to this instance, perhaps by a stage
+  std::optional<Texts> in_force = {};
+  std::int64_t last_publish = 0;  // its revision
+};
+
 struct Reader::State : std::enable_shared_from_this<State> {
   State(core::Core& the_core, internal::ConfigRequest the_request,
         std::shared_ptr<Consumer> the_consumer, Presence the_presence)
@@ -39,6 +48,7 @@ struct Reader::State : std::enable_shared_from_this<State> {
         changed(&core.lane()),
         settled(&core.lane()),
         new_value(&core.lane()),
+        cache_work(&core.lane()),
         health(consumer != nullptr ? consumer->health_policy() : HealthPolicy()) {}
 
   core::Core& core;
@@ -57,6 +67,7 @@ struct Reader::State : std::enable_shared_from_this<State> {
   std::shared_ptr<const void> in_effect;  // the last value that the consumer has activated
   std::optional<ConfigStaleness> announced_staleness;
   std::string announced_trouble;
+  std::optional<std::int64_t> withdrawn_version;  // the last one that was removed from the file
   internal::ConfigHandle::StalenessChanged staleness_listener;
 
   template <typename Result>
@@ -72,6 +83,12 @@ struct Reader::State : std::enable_shared_from_this<State> {
   // The process has run for long enough, or ends in good order.
   void EndTrial(void (Trials::*end)());
   void Save();
+  // Passes the file's role and trouble to the other threads.
+  void ShowFile();
+  absl::Status TakeOverFile(const Texts&);
+  std::vector<Texts> CachedVersions(const Texts&);
+  absl::Status ForgetVersion(const Texts& withdrawn);
+  absl::Status DistrustVersion(const Texts& unknown);
   struct Activation {
     std::shared_ptr<const void> value;
     absl::Status status;
@@ -85,8 +102,9 @@ struct Reader::State : std::enable_shared_from_this<State> {
 
   core::RunAside run_aside;
   core::Signal changed;
-  core::Signal settled;    // Open may look again
-  core::Signal new_value;  // also set when a check is requested
+  core::Signal settled;     // Open may look again
+  core::Signal new_value;   // also set when a check is requested
+  core::Signal cache_work;  // a time of KeepCache or the role of the file has changed
   ServiceHealth health;
   std::optional<std::int64_t> requested_check;  // Stage::check, while the instance is in a stage
   std::int64_t passed_check = 0;
@@ -106,7 +124,11 @@ struct Reader::State : std::enable_shared_from_this<State> {
   std::string told_rejection;  // the last one that the consumer got
   std::string note;            // from the consumer, for `applied` reports
   bool trying = false;         // other texts than `judged` are being tried
-  std::optional<Instant> trial_ends;
+  std::uint64_t cache_keeper = 0;
+  Instant trial_ends = kNever;
+  Instant review_at = kNever;
+  std::optional<StoreView> store_view;  // of the last read; unset without a cache
+  std::vector<HistoryReview> reviews;   // of the last ReviewCache, which the next one continues
   struct Failing {
     std::int64_t version = 0;
     std::int64_t revision = 0;
@@ -114,11 +136,22 @@ struct Reader::State : std::enable_shared_from_this<State> {
   };
   std::optional<Failing> failing;  // from ReportFailing, until another version is in use
 
+  // Takes the cached version, or else the fallback. Returns why the cache is of no use.
+  static Co<absl::Status> StartWithoutStore(std::shared_ptr<State> state);
   // Ends Open, which has found a value.
   void Begin();
   static Co<void> Follow(std::shared_ptr<State> state);
   // Has the consumer put each new value into effect and check it, also while no server answers.
   static Co<void> KeepActive(std::shared_ptr<State> state);
+  static Co<void> KeepCache(std::shared_ptr<State> state);
+  // Removes withdrawn versions from the cache. Needs `store_view`. Fails if no server answers.
+  static Co<absl::Status> ReviewCache(std::shared_ptr<State> state);
+  // Has KeepCache call ReviewCache, so that a later start without a server is also safe.
+  void ReviewSoon();
+  void SetStoreView(const Reading& reading);
+  LastGoodFile::Role FileRole() const;
+  // Reads the keys. It reviews the cache too if the first Judge may fall back to that.
+  static Co<absl::StatusOr<Reading>> ReadStore(std::shared_ptr<State> state);
   static Co<void> Check(std::shared_ptr<State> state);
   // False: there is a staged text that should be tried again later.
   static Co<bool> Take(std::shared_ptr<State> state, Reading reading);
@@ -160,6 +193,9 @@ struct Reader::State : std::enable_shared_from_this<State> {
   ConfigState shown;
   std::string open_trouble;  // why the file was of no use at the start
   std::string file_trouble;  // why it cannot be written now
+  LastGoodFile::Role file_role = LastGoodFile::Role::kNone;
+  bool may_fall_back = false;        // as the file was found at the start
+  bool file_value_on_trial = false;  // set by UseFile
   bool report_denied = false;
   bool name_shared = false;  // only the lane writes it, and so reads it without the mutex
   bool in_touch = false;

@@ -9,22 +9,6 @@
 
 namespace conclave::config {
 
-absl::Status Reader::State::OpenFile(const Texts&) {
-  absl::Status opened = file.Open();
-  if (!opened.ok() && !absl::IsNotFound(opened)) {
-    const std::lock_guard lock(mutex);
-    open_trouble = std::string(opened.message());
-  }
-  return opened;
-}
-
-void Reader::State::Save() {
-  const absl::Status saved = file.Save();
-  const std::lock_guard lock(mutex);
-  if (std::exchange(file_trouble, std::string(saved.message())) == saved.message()) return;
-  core.Post([state = shared_from_this()] { state->ShowCondition(); });
-}
-
 absl::StatusOr<std::shared_ptr<const void>> Reader::State::Accept(const Texts& texts) const {
   const Merged merged = Merge(texts);
   if (!merged.faults.empty()) return absl::InvalidArgumentError(TextOf(merged.faults));
@@ -75,6 +59,9 @@ absl::Status Reader::State::UseFile(const Texts&) {
   if (used.has_value()) return absl::OkStatus();
   const Trials before = file.trials();
   const SavedTexts* chosen = file.trials().Choose();
+  if (chosen == nullptr && withdrawn_version.has_value()) {
+    return absl::NotFoundError(fmt::format("its version {} was withdrawn", *withdrawn_version));
+  }
   if (chosen == nullptr) return absl::NotFoundError("there is no last good version");
   file.trials().Begin();
   Save();
@@ -94,6 +81,7 @@ absl::Status Reader::State::UseFile(const Texts&) {
                              .source = ConfigSource::kFile});
   const std::lock_guard lock(mutex);
   confirmed_ms = chosen->confirmed_ms;
+  file_value_on_trial = file.trials().on_trial();
   return absl::OkStatus();
 }
 
@@ -141,20 +129,6 @@ absl::Status Reader::State::Announce(const Texts&) {
   if (consumer != nullptr) consumer->OnStaleness(now);
   if (staleness_listener) tell = [call = staleness_listener, now] { call(now); };
   return absl::OkStatus();
-}
-
-void Reader::State::EndTrial(void (Trials::*end)()) {
-  const std::lock_guard lock(aside);
-  ended = ended || end == &Trials::End;
-  if (file.trials().empty()) return;  // a damaged file stays as it is
-  (file.trials().*end)();
-  bool confirmed = false;
-  {
-    const std::lock_guard shown_lock(mutex);
-    confirmed = in_touch && !shown.refused.has_value();
-  }
-  if (confirmed) file.trials().Confirm(core.clock().WallMilliseconds());
-  Save();
 }
 
 }  // namespace conclave::config
