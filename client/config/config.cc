@@ -30,7 +30,7 @@ Future<ConfigHandle> OpenWithConsumer(const Client& client, internal::ConfigRequ
   return client.runtime()->Run<ConfigHandle>(
       [request = std::move(request), consumer = std::move(consumer), presence](
           Core& core, internal::PendingBase::Impl* pending) {
-        return Reader::Open(core, request, pending, consumer, presence);
+        return Reader::Open(core, request, pending, consumer, presence, HostName());
       },
       [timeout = client.timeout()](
           const std::shared_ptr<core::Runtime>& runtime,

@@ -6,18 +6,24 @@
 
 #include "client/core/key_calls.h"
 #include "client/core/patience.h"
+#include "client/documents/json_text.h"
 
 namespace conclave::config {
 namespace {
 
 constexpr std::int64_t kCheckedReportsMax = 32;
 
-Co<void> CheckUntilAlone(core::Core& core, std::string prefix, Duration ttl,
+std::string HostOf(const std::string& report, const std::string& instance) {
+  const nlohmann::json object = nlohmann::json::parse(report, nullptr, /*allow_exceptions=*/false);
+  const auto host = object.find("host");
+  return host != object.end() && host->is_string() ? host->get<std::string>() : instance;
+}
+
+Co<void> CheckUntilAlone(core::Core& core, std::string prefix, ReportOrigin origin, Duration ttl,
                          std::function<void(bool)> on_result) {
   wire::RangeRequest request;
   request.set_key(prefix);
   request.set_range_end(Keys::Prefix(prefix).end());
-  request.set_keys_only(true);
   request.set_limit(kCheckedReportsMax);
   std::set<std::string> earlier;
   std::uint64_t earlier_term = 0;
@@ -33,7 +39,8 @@ Co<void> CheckUntilAlone(core::Core& core, std::string prefix, Duration ttl,
     for (const wire::KeyValue& pair : found->kvs()) {
       // The prefix of the instance "web" also covers the instance "web/1".
       const bool same_name = pair.key().find('/', prefix.size()) == std::string::npos;
-      if (same_name && !core.report_keys().contains(pair.key())) others.insert(pair.key());
+      if (!same_name || core.report_keys().contains(pair.key())) continue;
+      if (HostOf(pair.value(), origin.instance) != origin.host) others.insert(pair.key());
     }
     const bool outlasted = std::ranges::any_of(
         others, [&earlier](const std::string& key) { return earlier.contains(key); });
@@ -46,11 +53,19 @@ Co<void> CheckUntilAlone(core::Core& core, std::string prefix, Duration ttl,
 
 }  // namespace
 
-NameCheck::NameCheck(core::Core* core, std::string prefix, std::string own_key, Duration ttl,
-                     std::function<void(bool shared)> on_result)
+std::string WithHost(std::string report, const ReportOrigin& origin) {
+  if (origin.host == origin.instance) return report;
+  nlohmann::json object = nlohmann::json::parse(report);
+  object["host"] = origin.host;
+  return JsonText(object);
+}
+
+NameCheck::NameCheck(core::Core* core, std::string prefix, ReportOrigin origin, std::string own_key,
+                     Duration ttl, std::function<void(bool shared)> on_result)
     : core_(core->weak_from_this()), own_key_(std::move(own_key)) {
   core->report_keys().insert(own_key_);
-  run_ = core->Start(CheckUntilAlone(*core, std::move(prefix), ttl, std::move(on_result)));
+  run_ = core->Start(
+      CheckUntilAlone(*core, std::move(prefix), std::move(origin), ttl, std::move(on_result)));
 }
 
 NameCheck::~NameCheck() {

@@ -27,12 +27,12 @@ Co<absl::StatusOr<std::shared_ptr<Reader>>> Reader::Open(Core& core,
                                                          internal::ConfigRequest request,
                                                          internal::PendingBase::Impl* pending,
                                                          std::shared_ptr<Consumer> consumer,
-                                                         Presence presence) {
+                                                         Presence presence, std::string host) {
   if (absl::Status status = CheckName(request.name); !status.ok()) co_return status;
   const auto state =
       std::make_shared<State>(core, std::move(request), std::move(consumer), presence);
   state->run_aside = core::AsideFor(pending);
-  state->reporter = state->MakeReporter();
+  state->reporter = state->MakeReporter(std::move(host));
   if (state->consumer != nullptr) {
     state->consumer->OnOpen(std::bind_front(&State::SetNote, std::weak_ptr<State>(state)));
   }

@@ -26,12 +26,12 @@ namespace conclave::config {
 class Reader {
  public:
   // Lane. Ends when there is a value, or can be none. `pending` is the operation that it is for.
-  // `consumer` may be null.
+  // `consumer` may be null. `host` is the name of this machine.
   static Co<absl::StatusOr<std::shared_ptr<Reader>>> Open(core::Core& core,
                                                           internal::ConfigRequest request,
                                                           internal::PendingBase::Impl* pending,
                                                           std::shared_ptr<Consumer> consumer,
-                                                          Presence presence);
+                                                          Presence presence, std::string host);
   // Any thread.
   ~Reader();
   Reader(const Reader&) = delete;

@@ -55,8 +55,8 @@ std::string Reader::State::Faults() const {
   std::string shared;
   if (name_shared) {
     shared = fmt::format(
-        "another process also reads {} as the instance {}, so rollouts count both as one; give "
-        "each process its own instance name",
+        "another host also reads {} as the instance {}, so rollouts count both as one; give "
+        "each host its own instance name",
         request.name, request.instance);
   }
   return JoinTroubles({file_trouble, denied, shared});
@@ -77,9 +77,10 @@ void Reader::State::ShowCondition() {
   run_aside([state = shared_from_this()] { static_cast<void>(state->Step(&State::Announce)); });
 }
 
-std::unique_ptr<Reporter> Reader::State::MakeReporter() {
+std::unique_ptr<Reporter> Reader::State::MakeReporter(std::string host) {
   return std::make_unique<Reporter>(
       &core, ReportsPrefix(request.name, request.instance),
+      ReportOrigin{.instance = request.instance, .host = std::move(host)},
       [this](const absl::Status& sent) {
         {
           const std::lock_guard lock(mutex);

@@ -174,7 +174,7 @@ struct Reader::State : std::enable_shared_from_this<State> {
   static void SetNote(const std::weak_ptr<State>& weak, std::string note);
   // A consumer can reject texts for a cause that passes, such as a full disk.
   bool MayAcceptLater() const { return consumer != nullptr && judged && !rejection.empty(); }
-  std::unique_ptr<Reporter> MakeReporter();
+  std::unique_ptr<Reporter> MakeReporter(std::string host);
   void SetNameShared(bool shared);
   Freshness::Time Now() const { return {core.lane().Now(), core.clock().WallMilliseconds()}; }
   // Passes a change in staleness or trouble on to the service and to the report.

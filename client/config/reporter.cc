@@ -19,10 +19,12 @@ constexpr Duration kTtl = Seconds(10);
 
 }  // namespace
 
-Reporter::Reporter(Core* core, std::string prefix, std::function<void(const absl::Status&)> on_sent,
+Reporter::Reporter(Core* core, std::string prefix, ReportOrigin origin,
+                   std::function<void(const absl::Status&)> on_sent,
                    std::function<void(bool shared)> on_name_checked)
     : core_(core), alive_(core->weak_from_this()), state_(std::make_shared<State>(core)) {
   state_->prefix = std::move(prefix);
+  state_->origin = std::move(origin);
   state_->on_sent = std::move(on_sent);
   state_->on_name_checked = std::move(on_name_checked);
   run_ = core->Start(Run(*core, state_));
@@ -59,14 +61,14 @@ Co<absl::Status> Reporter::Send(Core& core, State& state) {
   const std::string key = state.prefix + fmt::format("{:x}", lease);
   // The same as often as it is repeated.
   Txn txn;
-  txn.Then(PutOp(key, state.text, {.lease = lease}));
+  txn.Then(PutOp(key, WithHost(state.text, state.origin), {.lease = lease}));
   Co<absl::StatusOr<TxnResult>> commit =
       Commit(core, std::move(txn), core::Repeat::kFreely, core::kRepeatedCall);
   const absl::StatusOr<TxnResult> done = co_await commit;
   if (!done.ok()) co_return done.status();
   if (state.name_check == nullptr || state.name_check->own_key() != key) {
-    state.name_check = std::make_unique<NameCheck>(&core, state.prefix, key, state.lease->ttl(),
-                                                   state.on_name_checked);
+    state.name_check = std::make_unique<NameCheck>(&core, state.prefix, state.origin, key,
+                                                   state.lease->ttl(), state.on_name_checked);
   }
   state.stored = number;
   state.sent.Set();

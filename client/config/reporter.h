@@ -19,7 +19,8 @@ class Reporter {
  public:
   // The key is `prefix` and the lease's id. `on_sent` gets the result of each attempt to write it.
   // `on_name_checked` gets the results of the NameCheck of each key.
-  Reporter(core::Core* core, std::string prefix, std::function<void(const absl::Status&)> on_sent,
+  Reporter(core::Core* core, std::string prefix, ReportOrigin origin,
+           std::function<void(const absl::Status&)> on_sent,
            std::function<void(bool shared)> on_name_checked);
   // The key goes with the lease, which is revoked.
   ~Reporter();
@@ -39,6 +40,7 @@ class Reporter {
     explicit State(core::Core* core) : changed(&core->lane()), sent(&core->lane()) {}
 
     std::string prefix;
+    ReportOrigin origin;
     std::function<void(const absl::Status&)> on_sent;
     std::function<void(bool)> on_name_checked;
     std::unique_ptr<NameCheck> name_check;  // of the stored key

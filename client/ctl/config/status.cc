@@ -34,7 +34,7 @@ struct Overview {
   std::vector<InstanceReport> instances = {};        // those that need attention come first
   std::set<std::string> layers = {};
   std::set<std::string> missing_layers = {};  // that instances ask for
-  std::set<std::string> shared_names = {};    // that several live processes use
+  std::set<std::string> shared_names = {};    // that several hosts use
 };
 
 // Returns nothing for a key that the user may not read, because the rest is still useful.
@@ -95,6 +95,13 @@ std::set<std::string> SharedNames(const std::vector<InstanceReport>& instances) 
   return names;
 }
 
+// Processes that share a name are one instance.
+std::size_t CountNames(const std::vector<InstanceReport>& reports) {
+  std::set<std::string> names;
+  for (const InstanceReport& report : reports) names.insert(report.name);
+  return names.size();
+}
+
 Overview ReadOverview(const Client& client, const std::string& name) {
   Overview overview{.name = name, .details = ReadConfig(ConfigStore(client), name)};
   if (const std::int64_t version = overview.details.version; version != 0) {
@@ -110,7 +117,7 @@ Overview ReadOverview(const Client& client, const std::string& name) {
     overview.instances.push_back(config::ReportOf(name, pair));
   }
   std::ranges::stable_partition(overview.instances, [](const InstanceReport& each) {
-    return each.state != "applied" || !each.reason.empty();
+    return each.state != "applied" || !each.reason.empty() || !each.trouble.empty();
   });
   if (overview.details.stage.has_value()) AddRollout(client, *reports, overview);
   AddLayers(overview);
@@ -131,6 +138,7 @@ json JsonOf(const Overview& overview) {
              {"revision", overview.details.revision},
              {"layers", overview.layers},
              {"missing_layers", overview.missing_layers},
+             {"instance_count", CountNames(overview.instances)},
              {"instances", json::array()}};
   if (!overview.shared_names.empty()) value["shared_names"] = overview.shared_names;
   if (overview.in_force.has_value()) {
@@ -154,6 +162,8 @@ json JsonOf(const Overview& overview) {
                                                        {"reason", instance.reason},
                                                        {"labels", instance.labels}});
     if (instance.layers.has_value()) added["layers"] = *instance.layers;
+    if (instance.health_check) added["health_check"] = true;
+    if (!instance.trouble.empty()) added["trouble"] = instance.trouble;
   }
   return value;
 }
@@ -214,26 +224,48 @@ std::string VersionText(std::int64_t version) {
   return version == 0 ? "by hand" : std::to_string(version);
 }
 
-void PrintInstances(const std::vector<InstanceReport>& instances) {
-  if (instances.empty()) return Print("no instance reads it\n");
-  std::map<std::pair<std::int64_t, std::string>, std::size_t> counts;
+std::vector<std::string> RowOf(const InstanceReport& report) {
+  std::string reason = report.reason;
+  if (!report.trouble.empty()) reason += (reason.empty() ? "" : "; ") + report.trouble;
+  const std::string layers =
+      report.layers.has_value() ? fmt::format("{}", fmt::join(*report.layers, ",")) : "?";
+  return {report.name, VersionText(report.version), report.state, TextOf(report.labels), layers,
+          reason};
+}
+
+// An instance counts once for each version and state that one of its processes has.
+void PrintTotals(const std::vector<InstanceReport>& reports) {
+  std::map<std::pair<std::int64_t, std::string>, std::set<std::string>> groups;
+  for (const InstanceReport& report : reports) {
+    groups[{report.version, report.state}].insert(report.name);
+  }
+  const std::size_t instances = CountNames(reports);
+  for (const auto& [group, names] : groups) {
+    Print(fmt::format("{} of {} instances: version {}, {}\n", names.size(), instances,
+                      VersionText(group.first), Visible(group.second)));
+  }
+}
+
+// Processes of one instance that report the same share a row.
+void PrintInstances(const std::vector<InstanceReport>& reports) {
+  if (reports.empty()) return Print("no instance reads it\n");
   std::vector<std::vector<std::string>> rows{
       {"INSTANCE", "VERSION", "STATE", "LABELS", "LAYERS", "REASON"}};
-  for (const InstanceReport& instance : instances) {
-    ++counts[{instance.version, instance.state}];
-    rows.push_back(
-        {instance.name, VersionText(instance.version), instance.state, TextOf(instance.labels),
-         instance.layers.has_value() ? fmt::format("{}", fmt::join(*instance.layers, ",")) : "?",
-         instance.reason});
+  std::map<std::vector<std::string>, std::size_t> processes;
+  for (const InstanceReport& report : reports) {
+    std::vector<std::string> row = RowOf(report);
+    if (++processes[row] == 1) rows.push_back(std::move(row));
+  }
+  if (CountNames(reports) != reports.size()) {
+    for (std::vector<std::string>& row : rows) {
+      std::string cell = &row == &rows.front() ? "PROCESSES" : std::to_string(processes[row]);
+      row.insert(row.begin() + 1, std::move(cell));
+    }
   }
   PrintLines(TableOf(rows));
   // The table of a large fleet does not fit on a screen.
   constexpr std::size_t kRowsWithoutTotals = 20;
-  if (instances.size() <= kRowsWithoutTotals) return;
-  for (const auto& [group, count] : counts) {
-    Print(fmt::format("{} of {} instances: version {}, {}\n", count, instances.size(),
-                      VersionText(group.first), Visible(group.second)));
-  }
+  if (rows.size() - 1 > kRowsWithoutTotals) PrintTotals(reports);
 }
 
 class Status : public Command {
@@ -254,10 +286,10 @@ class Status : public Command {
            config::ShortList(overview.missing_layers));
     }
     if (!overview.shared_names.empty()) {
-      Warn(fmt::format(
-          "several processes share an instance name, so rollouts count them as one: {}; "
-          "give each process its own name",
-          config::ShortList(overview.shared_names)));
+      Warn(
+          fmt::format("several hosts share an instance name, so rollouts count them as one: {}; "
+                      "give each host its own name",
+                      config::ShortList(overview.shared_names)));
     }
     return kDone;
   }

@@ -65,7 +65,7 @@ struct ConfigState {
   std::chrono::milliseconds age{0};
   std::optional<ConfigRefusal> refused = {};
   // Describes a failure to reach a server, to use the cache file, or to write this instance's
-  // report, or another process with the same instance name. Empty if there is none.
+  // report, or another host with the same instance name. Empty if there is none.
   std::string trouble = {};
 };
 
