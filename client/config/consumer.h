@@ -18,6 +18,7 @@ namespace conclave::config {
 // Facts about the service that go into each report.
 struct ServiceFacts {
   bool has_health_check = false;  // CheckHealth examines the service, and not only its process
+  std::string overwritten = {};   // says that another program has replaced the value, or is empty
 
   friend bool operator==(const ServiceFacts&, const ServiceFacts&) = default;
 };

@@ -118,6 +118,13 @@ void Reader::State::ReportOutcome() {
     return Report(judged->version, "failing", std::string(activation.status.message()),
                   health.is_down());
   }
+  const std::string overwritten = consumer->facts().overwritten;
+  if (!overwritten.empty() && health.state() != "failing") {
+    // The version is not the cause, so a rollout gets neither evidence nor a failure.
+    const bool staged = requested_check.has_value();
+    return Report(judged->version, staged ? "trying" : "failing", overwritten,
+                  /*unhealthy_before=*/!staged);
+  }
   Report(judged->version, health.state(), health.reason().empty() ? note : health.reason(),
          health.state() == "failing" && health.unhealthy_before());
 }

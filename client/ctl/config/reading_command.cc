@@ -226,6 +226,14 @@ void ReadingCommand::SetHasHealthCheck() {
   facts_->value.has_health_check = true;
 }
 
+void ReadingCommand::SetOverwritten(const std::string& text) {
+  {
+    const std::lock_guard lock(facts_->mutex);
+    if (std::exchange(facts_->value.overwritten, text) == text) return;
+  }
+  if (!text.empty()) WarnLines(text);
+}
+
 void ReadingCommand::ExitWithConsumer() { std::_Exit(kIo); }
 
 const std::optional<std::chrono::nanoseconds>& ReadingCommand::exec_timeout() const {

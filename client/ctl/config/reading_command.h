@@ -71,6 +71,8 @@ class ReadingCommand : public Command {
 
   // Makes the reports say that CheckHealth examines the service. Any thread.
   void SetHasHealthCheck();
+  // Sets config::ServiceFacts::overwritten, and logs a new text. Any thread.
+  void SetOverwritten(const std::string& text);
 
   // Returns true if --instance or --labels is given.
   bool HasIdentity() const { return !instance_.empty() || !labels_.empty(); }

@@ -189,7 +189,9 @@ class Render : public ReadingCommand {
     if (debounce_) debounce_->Reset();
     WarnOfMissingLayers(texts);
     absl::StatusOr<std::string> accepted = writer_->Accept(texts, value);
-    if (accepted.ok()) may_wait_ = !texts.staged;
+    if (!accepted.ok()) return accepted;
+    may_wait_ = !texts.staged;
+    SetOverwritten("");
     return accepted;
   }
 
@@ -201,6 +203,11 @@ class Render : public ReadingCommand {
 
   Pause Maintain() override {
     const std::chrono::milliseconds longest = refresher_->Step();
+    const std::string path = writer_->FindOverwritten();
+    SetOverwritten(path.empty() ? ""
+                                : path +
+                                      " was changed by another program; send SIGHUP to `config "
+                                      "render` to write it again");
     return {.longest = longest, .until_readable = refresher_->fd(), .note = refresher_->errors()};
   }
 

@@ -108,6 +108,7 @@ absl::Status FileWriter::Write(const RenderedVersion* version, const Sources& so
   const absl::StatusOr<std::vector<bool>> replaced = files_->Replace(
       contents, {.before = check(plan_.check), .in_place = check(plan_.check_in_place)});
   if (!replaced.ok()) return replaced.status();
+  RememberContents();
   written_sources_ = sources;
   rejects_blank_ = false;
 
@@ -181,6 +182,7 @@ absl::Status FileWriter::Reload(const std::string& what) {
   paths.reserve(plan_.outputs.size());
   for (const RenderOutput& output : plan_.outputs) paths.push_back(output.path);
   absl::Status status = Shell("the reload", plan_.reload, paths, accepted_ ? &*accepted_ : nullptr);
+  RememberContents();  // the command may edit the files
   if (status.ok()) status = files_->MarkReloaded();
   if (status.ok()) PrintNotice("reloaded " + (what.empty() ? absl::StrJoin(paths, ", ") : what));
   return status;
@@ -194,6 +196,24 @@ bool FileWriter::RejectsSources() {
 bool FileWriter::IsOneDeleted() {
   const std::lock_guard lock(mutex_);
   return written_sources_ && files_->IsOneMissing();
+}
+
+void FileWriter::RememberContents() {
+  contents_.clear();
+  for (const RenderOutput& output : plan_.outputs) {
+    contents_.push_back(ReadTargetFile(output.path).value_or(std::nullopt));
+  }
+}
+
+std::string FileWriter::FindOverwritten() {
+  const std::lock_guard lock(mutex_);
+  for (std::size_t i = 0; i < contents_.size(); ++i) {
+    const std::string& path = plan_.outputs[i].path;
+    const std::optional<std::string> now = ReadTargetFile(path).value_or(std::nullopt);
+    // A deleted file is written again.
+    if (now && contents_[i] && now != contents_[i]) return path;
+  }
+  return "";
 }
 
 std::vector<RenderedFile> FileWriter::TakeRendered() {

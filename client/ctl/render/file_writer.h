@@ -38,6 +38,8 @@ class FileWriter {
   bool RejectsSources();
   // Returns true if a file that was written has been deleted.
   bool IsOneDeleted();
+  // Returns the path of a file that has changed since the last write or reload, or an empty string.
+  std::string FindOverwritten();
   // Returns the last content, if the plan only prints.
   std::vector<RenderedFile> TakeRendered();
 
@@ -48,6 +50,7 @@ class FileWriter {
   absl::Status Shell(const std::string& name, const std::string& script,
                      const std::vector<std::string>& paths, const RenderedVersion* version) const;
   void NotifyOnce(const std::string& line);
+  void RememberContents();
 
   RenderPlan plan_;
   const std::chrono::nanoseconds exec_timeout_;
@@ -61,7 +64,8 @@ class FileWriter {
   bool rejects_sources_ = false;
   std::optional<RenderedVersion> accepted_;
   std::vector<RenderedFile> rendered_;
-  std::set<std::string> old_secrets_;  // of the files before the last write
+  std::vector<std::optional<std::string>> contents_;  // of the files, unless one was unreadable
+  std::set<std::string> old_secrets_;                 // of the files before the last write
 };
 
 }  // namespace conclave::ctl
