@@ -3,7 +3,10 @@
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <sys/wait.h>
+#include <unistd.h>
 
+#include <atomic>
 #include <filesystem>
 #include <future>
 #include <thread>
@@ -78,6 +81,32 @@ TEST_F(ConfigWithoutServersTest, TakesTheFileThenTheFallback) {
   EXPECT_EQ(*file->Get(), json::array({2}));
   EXPECT_EQ(file->state().source, ConfigSource::kFile);
   EXPECT_EQ(file->state().version, 7);
+}
+
+TEST_F(ConfigWithoutServersTest, AForkedChildKeepsTheValueAndSaysThatItIsStale) {
+  ConfigOptions<json> options = Options();
+  options.fallback = json(1);
+  const auto config = Config<json>::Open(client_, "checkout", options);
+  ASSERT_TRUE(config.ok()) << config.status();
+  // This thread often holds the value's lock at the moment of a fork.
+  std::atomic<bool> done = false;
+  std::thread busy([&] {
+    while (!done) config->state();
+  });
+  for (int i = 0; i < 20 && !HasFailure(); ++i) {
+    const pid_t child = fork();
+    if (child == 0) {
+      alarm(60);
+      const bool says_so = config->staleness()->reason.find("fork") != std::string::npos;
+      _exit(says_so && config->state().age.count() > 0 && *config->Get() == 1 ? 0 : 1);
+    }
+    int status = -1;
+    waitpid(child, &status, 0);
+    EXPECT_EQ(status, 0);
+  }
+  done = true;
+  busy.join();
+  EXPECT_THAT(config->staleness()->reason, testing::Not(HasSubstr("fork")));
 }
 
 TEST_F(ConfigWithoutServersTest, IgnoresTheFileOfAnotherNamespace) {

@@ -1,10 +1,10 @@
 // Decides whether a reader's value is stale, since when and why. A plain value, which gets all
 // times from its caller.
 //
-// A reader is current, in doubt or stale. It is in doubt from the end of its watch, or from a failed
-// read, until it has taken the result of another read. An election or the restart of a member ends
-// there, and the service is not notified. The reader is stale after kDoubtMax in doubt. It is stale
-// at once on evidence: a denied read, a rejected version, or a first value that is not the store's.
+// A reader is current, in doubt or stale. It is in doubt while it has to read the keys again, as
+// after the end of its watch. An election or the restart of a member causes no more than that, and
+// the service is not notified. The reader is stale after kDoubtMax in doubt. It is stale at once on
+// evidence: a denied read, a rejected version, or a first value that is not the store's.
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,5 @@
-// The mutex of a reader's value. A fork waits until no thread holds one, so a forked child can still
-// read the value, and can report since when it is stale. Any thread.
+// The mutex of a reader's value. A fork waits until no thread holds one, so a forked child can
+// still read the value, and can report since when it is stale. Any thread.
 #pragma once
 
 #include <cstdint>

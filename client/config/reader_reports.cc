@@ -1,5 +1,5 @@
-// The reports that a Reader writes to the store for `config status` and for rollouts, and the faults
-// that it passes to its service. Lane only, unless reader_state.h says otherwise.
+// The reports that a Reader writes to the store for `config status` and for rollouts, and the
+// faults that it passes to its service. Lane only, unless reader_state.h says otherwise.
 #include <fmt/format.h>
 
 #include <utility>

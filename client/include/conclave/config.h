@@ -198,8 +198,8 @@ class ConfigHandle {
 // Destroy it before the process exits. Otherwise an exit within ten seconds of a change counts as a
 // crash that the new version caused.
 //
-// A child of fork keeps the value that it inherits and gets no updates, so it is stale from the fork
-// on, and no callback runs. Create the Client after the fork, or call exec.
+// A child of fork keeps the value that it inherits and gets no updates, so it is stale from the
+// fork on, and no callback runs. Create the Client after the fork, or call exec.
 template <typename T>
 class Config {
  public:

@@ -2,7 +2,7 @@
 #include "client/config/last_good.h"
 
 #include "gmock/gmock.h"
-#include "jepsen-style-tests/simulator/tests/config_fixture.h"
+#include "jepsen-style-tests/simulator/tests/last_good_fixture.h"
 
 namespace conclave::sim {
 namespace {
@@ -10,9 +10,6 @@ namespace {
 using config::SavedTexts;
 using config::Trials;
 using testing::HasSubstr;
-
-constexpr char kDirectory[] = "cache";
-constexpr char kFile[] = "cache/checkout.json";
 
 // ---- The rule. ----
 
@@ -111,71 +108,21 @@ TEST(LastGoodFileTest, ReadersWithOtherLayersOrNamespacesEachWriteAFile) {
   MemoryFileSystem disk;
   std::vector<config::LastGoodFile> running;
   for (const auto& [layers, prefix] : scopes) {
-    config::LastGoodFile& file = running.emplace_back(&disk, kDirectory, kCheckout, layers, prefix);
+    config::LastGoodFile& file =
+        running.emplace_back(&disk, kCacheDirectory, kCheckout, layers, prefix);
     EXPECT_TRUE(absl::IsNotFound(file.Open())) << file.path();
     file.trials().Choose(Version(std::ssize(running)));
     ASSERT_TRUE(file.Save().ok());
   }
   int64_t version = 0;
   for (const auto& [layers, prefix] : scopes) {
-    config::LastGoodFile file(&disk, kDirectory, kCheckout, layers, prefix);
+    config::LastGoodFile file(&disk, kCacheDirectory, kCheckout, layers, prefix);
     ASSERT_TRUE(file.Open().ok());
     EXPECT_EQ(file.trials().Choose()->texts.version, ++version);
   }
 }
 
 // ---- Processes. ----
-
-class LastGoodTest : public ConfigTest {
- protected:
-  // One process after the other on the same disk.
-  struct Process {
-    std::unique_ptr<ClientProcess> process;
-    std::optional<JsonConfig> config;
-  };
-
-  // The error, if it did not open.
-  absl::Status Start(Options options = {}) {
-    options.cache_dir = kDirectory;
-    now_.process = std::make_unique<ClientProcess>(&world(), kFirstClient + 100, Random(++runs_),
-                                                   ClockOptions{}, nullptr, &disk_);
-    if (!online_) CutOff();
-    auto handle = Await(Opening(now_.process->NewClient(), "a", std::move(options)));
-    if (!handle.ok()) return handle.status();
-    now_.config.emplace(*std::move(handle));
-    return absl::OkStatus();
-  }
-  void Kill() {
-    now_.process->Kill();
-    now_.config.reset();
-    now_.process.reset();
-  }
-  void EndInOrder() {
-    now_.config.reset();
-    Run(Seconds(2));
-    now_.process.reset();
-  }
-  void GoOffline() { online_ = false; }
-  void GoOnline() {
-    online_ = true;
-    world().network().HealAll();
-  }
-  JsonConfig& config() { return *now_.config; }
-  MemoryFileSystem& disk() { return disk_; }
-
- private:
-  void CutOff() {
-    for (size_t i = 0; i < world().size(); ++i) {
-      world().network().Cut(world().member(i).end(), now_.process->end());
-      world().network().Cut(now_.process->end(), world().member(i).end());
-    }
-  }
-
-  MemoryFileSystem disk_;
-  bool online_ = true;
-  uint64_t runs_ = 0;
-  Process now_;
-};
 
 TEST_F(LastGoodTest, WithoutServersAServiceStartsFromTheFileAndSaysHowOldItIs) {
   Publish({{kCheckout, R"({"n": 1})"}});
@@ -215,8 +162,8 @@ TEST_F(LastGoodTest, AFileOfAnEarlierReleaseIsUsedOnlyWithItsLayers) {
   Trials earlier;
   earlier.Choose(
       {.texts = {.name = kCheckout, .document = "{}", .layers = {{"eu", R"({"db": "eu"})"}}}});
-  ASSERT_TRUE(disk().CreateDirectory(kDirectory).ok());
-  ASSERT_TRUE(ReplaceFile(disk(), kFile, earlier.ToJson()).ok());
+  ASSERT_TRUE(disk().CreateDirectory(kCacheDirectory).ok());
+  ASSERT_TRUE(ReplaceFile(disk(), kCacheFile, earlier.ToJson()).ok());
   GoOffline();
   for (const std::vector<std::string>& layers : {std::vector<std::string>{"us"}, {}}) {
     EXPECT_THAT(std::string(Start({.layers = layers}).message()), HasSubstr("with other layers"));
@@ -230,9 +177,9 @@ TEST_F(LastGoodTest, ADamagedFileIsNamedAndNotUsed) {
   Publish({{kCheckout, R"({"n": 1})"}});
   ASSERT_TRUE(Start().ok());
   EndInOrder();
-  std::string text = disk().Contents(kFile);
+  std::string text = disk().Contents(kCacheFile);
   text[text.find("\\\"n\\\"") + 2] = 'm';
-  ASSERT_TRUE(ReplaceFile(disk(), kFile, text).ok());
+  ASSERT_TRUE(ReplaceFile(disk(), kCacheFile, text).ok());
   GoOffline();
   const absl::Status status = Start();
   EXPECT_TRUE(absl::IsUnavailable(status)) << status;
@@ -296,6 +243,78 @@ TEST_F(LastGoodTest, AFullDiskOnlyCostsTheFile) {
   ASSERT_TRUE(Start().ok());
   EXPECT_EQ(*config().Get(), json({{"n", 1}}));
   EXPECT_THAT(config().state().trouble, HasSubstr("no space left"));
+}
+
+TEST_F(LastGoodTest, AFailedWriteIsReportedUntilItsRetrySucceeds) {
+  const auto report = [this] {
+    return Await(client("operator").List(Keys::Prefix("config.seen/")))->pairs.at(0).value;
+  };
+  Publish({{kCheckout, "1"}});
+  ASSERT_TRUE(Start().ok());
+  Run(Seconds(11));
+  disk().SetFault([](MemoryFileSystem::Operation, const std::string&) {
+    return absl::ResourceExhaustedError("no space left");
+  });
+  Publish({{kCheckout, "2"}});
+  Run(Seconds(30));
+  EXPECT_THAT(report(), HasSubstr("cannot write the cache: no space left"));
+  EXPECT_EQ(config().staleness(), std::nullopt);
+  disk().SetFault(nullptr);
+  Run(Seconds(7));
+  EXPECT_THAT(report(), testing::Not(HasSubstr("trouble")));
+  EXPECT_EQ(config().state().trouble, "");
+  EXPECT_EQ(Trials::Parse(disk().Contents(kCacheFile))->passed()->texts.version, 2);
+}
+
+TEST_F(LastGoodTest, TheFileIsWrittenAgainAfterAnOverlappingRestart) {
+  Publish({{kCheckout, "1"}});
+  ASSERT_TRUE(Start().ok());
+  Process old = Detach();
+  ASSERT_TRUE(Start().ok());
+  Run(Seconds(1));
+  old.config.reset();
+  Run(Seconds(1));
+  Publish({{kCheckout, "2"}});
+  Run(Seconds(20));
+  Kill();
+  GoOffline();
+  ASSERT_TRUE(Start().ok());
+  EXPECT_EQ(*config().Get(), json(2));
+}
+
+TEST_F(LastGoodTest, AProcessOnTrialDoesNotEraseTheCrashOfTheWriter) {
+  Publish({{kCheckout, "1"}});
+  ASSERT_TRUE(Start().ok());
+  Run(Seconds(11));
+  EndInOrder();
+  Publish({{kCheckout, "2"}});
+  for (int round = 0; round < 2; ++round) {
+    ASSERT_TRUE(Start().ok());
+    Process writer = Detach();
+    ASSERT_TRUE(Start().ok());
+    writer.process->Kill();
+    writer.config.reset();
+    writer.process.reset();
+    Run(Seconds(8));
+    EXPECT_EQ(config().state().trouble, "");
+    EndInOrder();
+  }
+  ASSERT_TRUE(Start().ok());
+  EXPECT_EQ(*config().Get(), json(1));
+}
+
+TEST_F(LastGoodTest, AValueFromTheFileIsStaleUntilTheStoreConfirmsIt) {
+  Publish({{kCheckout, "1"}});
+  ASSERT_TRUE(Start().ok());
+  EndInOrder();
+  const auto saved_ms = Trials::Parse(disk().Contents(kCacheFile))->Choose()->confirmed_ms;
+  GoOffline();
+  ASSERT_TRUE(Start().ok());
+  ASSERT_TRUE(config().staleness().has_value());
+  EXPECT_EQ(config().staleness()->since.time_since_epoch().count(), saved_ms);
+  GoOnline();
+  EXPECT_TRUE(RunUntil([&] { return !config().staleness().has_value(); }));
+  EXPECT_EQ(config().state().source, ConfigSource::kStore);
 }
 
 }  // namespace

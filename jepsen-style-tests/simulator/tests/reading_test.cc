@@ -10,6 +10,9 @@ namespace {
 
 using testing::HasSubstr;
 
+constexpr char kOtherReport[] = "config.seen/checkout@a/1";
+constexpr char kFromAnotherHost[] = R"({"version": 1, "state": "applied", "host": "another host"})";
+
 struct Limits {
   int per_second = 0;
   std::string mode = "plain";
@@ -174,13 +177,10 @@ TEST_F(ReadingTest, AReaderCatchesUpAfterServersWereGone) {
   EXPECT_EQ(config.state().trouble, "");
 }
 
-TEST_F(ReadingTest, TheLaterOfTwoProcessesWithOneNameWarnsUntilTheOtherExits) {
+TEST_F(ReadingTest, TheLaterOfTwoHostsWithOneNameWarnsUntilTheOtherExits) {
   Publish({{kCheckout, "1"}});
-  std::optional<JsonConfig> first = Open("a");
-  Run(Seconds(10));
-  auto handle = Await(Opening(client("other"), "a"));
-  ASSERT_TRUE(handle.ok()) << handle.status();
-  const JsonConfig second(*std::move(handle));
+  PutByHand(kOtherReport, kFromAnotherHost);
+  const JsonConfig second = Open("a");
   const auto reported = [&] {
     const auto reports = Await(client("operator").List(Keys::Prefix("config.seen/")));
     return reports.ok() && std::ranges::any_of(reports->pairs, [](const KeyValue& pair) {
@@ -190,27 +190,22 @@ TEST_F(ReadingTest, TheLaterOfTwoProcessesWithOneNameWarnsUntilTheOtherExits) {
   Run(Seconds(30));
   EXPECT_THAT(second.state().trouble, HasSubstr("also reads checkout as the instance a"));
   EXPECT_TRUE(reported());
-  first.reset();
+  ASSERT_TRUE(Await(client("operator").Delete(kOtherReport)).ok());
   Run(Seconds(30));
   EXPECT_EQ(second.state().trouble, "");
   EXPECT_FALSE(reported());
 }
 
-TEST_F(ReadingTest, NoWarningForADeadProcessALongerNameOrAnotherReaderOfTheClient) {
+TEST_F(ReadingTest, NoWarningForTheSameHostADeadProcessOrALongerName) {
   Publish({{kCheckout, "1"}});
-  auto dead = Await(Opening(client("dead"), "a"));
-  ASSERT_TRUE(dead.ok()) << dead.status();
-  Run(Seconds(1));
-  for (size_t i = 0; i < world().size(); ++i) {
-    world().network().Cut(world().member(i).end(), process("dead").end());
-    world().network().Cut(process("dead").end(), world().member(i).end());
-  }
-  const conclave::Client one_client = client("a");
-  const JsonConfig restarted(*Await(Opening(one_client, "a")));
-  const JsonConfig same_client(*Await(Opening(one_client, "a")));
-  const JsonConfig longer_name = Open("a/1");
-  EXPECT_FALSE(RunUntil([&] { return !restarted.state().trouble.empty(); }, Seconds(60)))
-      << restarted.state().trouble;
+  PutByHand(kOtherReport, kFromAnotherHost);
+  PutByHand("config.seen/checkout@a/1/1", kFromAnotherHost);
+  const JsonConfig restarted = Open("a");
+  const JsonConfig worker(*Await(Opening(client("worker"), "a")));
+  const auto warns = [&] { return !restarted.state().trouble.empty(); };
+  EXPECT_FALSE(RunUntil(warns, Seconds(10)));
+  ASSERT_TRUE(Await(client("operator").Delete(kOtherReport)).ok());  // its lease expires
+  EXPECT_FALSE(RunUntil(warns, Seconds(60))) << restarted.state().trouble;
 }
 
 TEST_F(ReadingTest, AChangeOfSeveralKeysArrivesWholeWithoutARead) {
