@@ -63,6 +63,7 @@ struct FailedInstances {
   bool is_readable = true;  // the caller may read the reports
   int64_t failing = 0;
   int64_t rejected = 0;
+  int64_t troubled = 0;  // their readers have a fault of their own, in any state
 };
 
 struct Rollouts {

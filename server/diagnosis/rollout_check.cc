@@ -26,10 +26,19 @@ void AddFailedInstances(const Rollouts& rollouts, Check& check) {
   for (const FailedInstances& failed : rollouts.failures) {
     if (!failed.is_readable || named == kRolloutFindingsMax) continue;
     ++named;
-    AddFinding(check, health::kNotice, "",
-               fmt::format("Instances of {} report failures: {} failing, {} rejected.", failed.name,
-                           failed.failing, failed.rejected),
-               kRemedy);
+    if (failed.failing + failed.rejected > 0) {
+      AddFinding(check, health::kNotice, "",
+                 fmt::format("Instances of {} report failures: {} failing, {} rejected.",
+                             failed.name, failed.failing, failed.rejected),
+                 kRemedy);
+    }
+    if (failed.troubled > 0) {
+      AddFinding(check, health::kNotice, "",
+                 fmt::format("{} of {} cannot write the cache or read the configuration.",
+                             Counted(failed.troubled, "instance"), failed.name),
+                 "`conclavectl config status NAME` shows the instances and their errors. Repair "
+                 "the cache folder, or restore the permissions with `conclavectl config grant`.");
+    }
   }
   if (const int64_t unnamed = std::ssize(rollouts.failures) - named; unnamed > 0) {
     AddFinding(check, health::kNotice, "",

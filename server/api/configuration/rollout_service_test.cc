@@ -162,6 +162,16 @@ TEST_F(RolloutServiceTest, DoctorNamesFailedInstancesOnlyToTheirReaders) {
   EXPECT_EQ(Diagnosed("eve"), "Instances of 1 configuration report failures.");
 }
 
+TEST_F(RolloutServiceTest, DoctorCountsTheInstancesWhoseReadersHaveTrouble) {
+  constexpr char kHealthy[] = R"({"version":1,"state":"applied","labels":{"trouble":"none"}})";
+  constexpr char kTroubled[] = R"({"version":1,"state":"applied","trouble":"no space left"})";
+  EXPECT_EQ(Put("config.seen/app@a/1", kHealthy), absl::OkStatus());
+  EXPECT_EQ(Diagnosed(), "No configuration is being rolled out.");
+  EXPECT_EQ(Put("config.seen/app@b/1", kTroubled), absl::OkStatus());
+  EXPECT_EQ(Put("config.seen/app@b/2", kTroubled), absl::OkStatus());
+  EXPECT_EQ(Diagnosed(), "1 instance of app cannot write the cache or read the configuration.");
+}
+
 TEST_F(RolloutServiceTest, DoctorReportsAStageThatLacksEvidence) {
   Begin("ada", /*force=*/false);
   api_.Run(Seconds(30));

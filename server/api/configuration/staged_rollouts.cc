@@ -98,6 +98,7 @@ bool ScanReports(const kv::Latest& latest, std::vector<diagnosis::FailedInstance
   size_t bytes = 0;
   bool is_complete = true;
   std::string counted;  // processes that share a name are one instance, and have adjacent keys
+  std::string counted_trouble;
   const auto visit = [&](std::string_view key, const kv::RecordView& record) {
     bytes += key.size() + record.value.size();
     is_complete = ++reports <= kReportsReadMax && bytes <= kReportBytesReadMax &&
@@ -106,13 +107,20 @@ bool ScanReports(const kv::Latest& latest, std::vector<diagnosis::FailedInstance
     // Most reports are not worth parsing.
     const auto has = [&](const char* word) { return record.value.find(word) != std::string::npos; };
     const std::string_view instance = key.substr(0, key.rfind('/'));
-    if ((!has("failing") && !has("rejected")) || instance == counted) return true;
+    const bool may_fail = (has("failing") || has("rejected")) && instance != counted;
+    const bool may_have_trouble = has("trouble") && instance != counted_trouble;
+    if (!may_fail && !may_have_trouble) return true;
     const absl::StatusOr<config::InstanceReport> report = config::ParseInstance(record.value);
-    if (!report.ok() || (report->state != "failing" && report->state != "rejected")) return true;
-    counted = instance;
+    if (!report.ok()) return true;
+    const bool fails = may_fail && (report->state == "failing" || report->state == "rejected");
+    const bool has_trouble = may_have_trouble && !report->trouble.empty();
+    if (!fails && !has_trouble) return true;
+    if (fails) counted = instance;
+    if (has_trouble) counted_trouble = instance;
     const std::string name = config::SplitLayer(key.substr(kAllReportsPrefix.size())).name;
     if (failures.empty() || failures.back().name != name) failures.push_back({.name = name});
-    ++(report->state == "failing" ? failures.back().failing : failures.back().rejected);
+    if (has_trouble) ++failures.back().troubled;
+    if (fails) ++(report->state == "failing" ? failures.back().failing : failures.back().rejected);
     return true;
   };
   latest.Scan(kv::PrefixRange(kAllReportsPrefix).span(), kv::Values::kRead, visit);
