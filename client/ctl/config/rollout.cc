@@ -35,20 +35,22 @@ namespace {
 class RolloutTable {
  public:
   void Show(const config::Stage& stage, const std::vector<ConfigInstance>& instances) {
-    std::map<std::string, std::size_t> states;
+    std::set<std::string> names;  // the processes of one host share a name
+    std::map<std::string, std::set<std::string>> states;
     std::vector<std::string> lines(1);
     for (const ConfigInstance& instance : instances) {
+      names.insert(instance.name);
       if (instance.version != stage.version.number) continue;
-      ++states[instance.state];
+      states[instance.state].insert(instance.name);
       if (instance.reason.empty() || lines.size() > kTroublesMax) continue;
       lines.push_back(Coloured(STDOUT_FILENO, Colour::kRed,
                                fmt::format("  {} {}: {}", Visible(instance.name),
                                            Visible(instance.state), Visible(instance.reason))));
     }
     lines[0] = fmt::format("{} % of version {}: {} of {} instances run it", stage.percent,
-                           stage.version.number, states["applied"], instances.size());
-    for (const auto& [state, count] : states) {
-      if (state != "applied") lines[0] += fmt::format(", {} {}", count, Visible(state));
+                           stage.version.number, states["applied"].size(), names.size());
+    for (const auto& [state, some] : states) {
+      if (state != "applied") lines[0] += fmt::format(", {} {}", some.size(), Visible(state));
     }
     if (!stage.note.empty()) lines.push_back("  note: " + Visible(stage.note));
     if (std::exchange(lines_, lines) != lines) Draw();

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <set>
 #include <string_view>
 #include <utility>
 
@@ -72,12 +73,16 @@ Summary SummaryOf(const Reading& reading, const Listing& reports) {
                   .format = FormatOf(reading),
                   .stage = StageUnderWay(reading)};
   const Keys own = Keys::Prefix(ReportsPrefix(reading.name));
+  std::set<std::string> names;  // the processes of one host share a name
+  std::set<std::string> failing;
   for (const KeyValue& pair : reports.pairs) {
     if (!pair.key.starts_with(own.first())) continue;
-    const std::string state = ReportOf(reading.name, pair).state;
-    ++summary.instances;
-    if (state == "rejected" || state == "failing") ++summary.failing;
+    const InstanceReport report = ReportOf(reading.name, pair);
+    names.insert(report.name);
+    if (report.state == "rejected" || report.state == "failing") failing.insert(report.name);
   }
+  summary.instances = static_cast<int>(names.size());
+  summary.failing = static_cast<int>(failing.size());
   summary.more_instances = reports.more && reports.pairs.back().key < own.end();
   return summary;
 }
