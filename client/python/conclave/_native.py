@@ -42,23 +42,36 @@ def _has_standard_error() -> bool:
     return False
 
 
-def spawn(command: Sequence[str], environment: Mapping[str, str]) -> tuple[int, _socket.socket]:
-    """Starts a child. Returns its process ID and the socket to its input and output, or raises OSError."""
-    program = command[0] if "/" in command[0] else shutil.which(command[0], path=environment.get("PATH"))
-    if not program:
-        raise OSError(errno.ENOENT, os.strerror(errno.ENOENT), command[0])
+def locate(program: str, environment: Mapping[str, str]) -> str:
+    """Returns the path of an executable program, or raises OSError."""
+    if path := shutil.which(program, path=environment.get("PATH")):
+        return path
+    code = errno.EACCES if "/" in program and os.path.exists(program) else errno.ENOENT
+    raise OSError(code, os.strerror(code), program)
+
+
+@contextlib.contextmanager
+def child_streams() -> Iterator[tuple[_socket.socket, list[tuple[object, ...]]]]:
+    """Yields a socket, and the file actions that connect a child's input and output to it. An OSError closes the socket."""
     ours, theirs = map(_above_standard_streams, _socket.socketpair())
     files: list[tuple[object, ...]] = [(os.POSIX_SPAWN_DUP2, theirs.fileno(), number) for number in (0, 1)]
     if not _has_standard_error():
         files.append((os.POSIX_SPAWN_OPEN, 2, os.devnull, os.O_RDWR, 0))
     try:
-        # The signals stay pending until the child can handle them.
-        return posix.posix_spawn(program, list(command), environment, file_actions=files, setsigmask=(signal.SIGINT, signal.SIGTERM)), ours
+        yield ours, files
     except OSError:
         ours.close()
         raise
     finally:
         theirs.close()
+
+
+def spawn(command: Sequence[str], environment: Mapping[str, str]) -> tuple[int, _socket.socket]:
+    """Starts a child. Returns its process ID and the socket to its input and output, or raises OSError."""
+    program = locate(command[0], environment)
+    with child_streams() as (ours, files):
+        # The signals stay pending until the child can handle them.
+        return posix.posix_spawn(program, list(command), environment, file_actions=files, setsigmask=(signal.SIGINT, signal.SIGTERM)), ours
 
 
 def read_lines(source: _socket.socket) -> Iterator[bytes]:

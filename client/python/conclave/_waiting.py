@@ -20,6 +20,11 @@ def now() -> float:
     return time.clock_gettime(time.CLOCK_BOOTTIME)
 
 
+def has_green_threads() -> bool:
+    """Returns true if gevent or eventlet has patched the standard library."""
+    return not isinstance(time.sleep, types.BuiltinFunctionType)
+
+
 def until(condition: Callable[[], bool], limit: float) -> Steps[bool]:
     """Waits for the condition. Returns false if the clock reaches `limit` first."""
     while not condition():
@@ -55,7 +60,7 @@ class Waiters:
         try:
             while True:
                 timeout = _sleep_time(next(steps))
-                if not isinstance(time.sleep, types.BuiltinFunctionType):  # blocking would stop all green threads
+                if has_green_threads():  # blocking would stop all green threads
                     time.sleep(min(timeout, GREEN_SLEEP_MAX))
                     timeout = 0
                 with contextlib.suppress(Empty):
