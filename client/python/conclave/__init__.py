@@ -16,6 +16,7 @@ from ._config import Config, config
 from ._errors import Cancelled, Error, Lost, OutcomeUnknown, Rejected, RequestError, Timeout
 from ._lead import AsyncLead, Lead
 from ._program import Leader
+from ._value import Stale
 
 __all__ = [
     "AsyncLead",
@@ -29,6 +30,7 @@ __all__ = [
     "OutcomeUnknown",
     "Rejected",
     "RequestError",
+    "Stale",
     "Timeout",
     "config",
     "lead",

@@ -1,5 +1,6 @@
 """Tests `conclave.config`, and the protocol of `config reader` with its examples. Tier 2 runs the class Quick."""
 
+import contextlib
 import os
 import pathlib
 import signal
@@ -16,6 +17,20 @@ from e2e.support.settings import BIN, CTL
 
 EXAMPLES = REPOSITORY / "client/examples/config"
 ONE_STAGE = ("--stages", "100", "--bake", "0s")
+
+
+def readers_of(pid):
+    """Returns the readers of a process, but not those of its forks. A reader may run under a shell."""
+
+    def children_named(parent, name):
+        found = []
+        for child in children_of(parent):
+            with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+                if pathlib.Path(f"/proc/{child}/comm").read_text() == name + "\n":
+                    found.append(child)
+        return found
+
+    return [reader for parent in (pid, *children_named(pid, "sh")) for reader in children_named(parent, "conclavectl")]
 
 
 class ServiceTest(ReaderTest):
@@ -52,7 +67,7 @@ class Quick(ServiceTest):
     def test_the_example_of_the_guide(self):
         self.publish({"per_second": 10})
         [code] = pages.blocks(pages.GUIDE, "Reading in Python and other languages", "python")
-        self.check_example(self.python("import signal; signal.signal(signal.SIGTERM, lambda *_: sys.exit())\n" + code))
+        self.check_example(self.python(code))
 
     def test_starts_from_the_cache_then_from_the_fallback(self):
         show = "with conclave.config('checkout', {}) as c: print('got', c.value, c.version)"
@@ -79,7 +94,7 @@ class Quick(ServiceTest):
             "while c.value != 2 and time.time() < end: time.sleep(0.01)\nprint('worker has', c.value)"
         )
         service.expect("forked")
-        [helper] = [pid for pid in children_of(service.pid) if pathlib.Path(f"/proc/{pid}/comm").read_text() == "conclavectl\n"]
+        [helper] = readers_of(service.pid)
         service.kill()
         wait_until(lambda: not os.path.exists(f"/proc/{helper}/exe"), HANG_LIMIT_S, "the child to exit")
         self.publish(2)
@@ -109,7 +124,7 @@ class Quick(ServiceTest):
         done = subprocess.run(
             [CTL, "config", "reader", "checkout"], env=self.tool.environment, input="hello\n", text=True, capture_output=True, timeout=HANG_LIMIT_S, check=False
         )
-        self.assertRegex(done.stdout, r"(?s)^ready 1\n.*error unexpected%20line")
+        self.assertRegex(done.stdout, r"(?s)^ready 1\b.*\nerror unexpected%20line")
 
 
 class Full(ServiceTest):
@@ -126,7 +141,7 @@ class Full(ServiceTest):
         self.publish(1)
         service = self.python("c = conclave.config('checkout', on_change=lambda *_: c.report_failing('no luck')); time.sleep(999)")
         self.wait_state("applied", 1)
-        os.kill(children_of(service.pid)[0], signal.SIGKILL)
+        os.kill(readers_of(service.pid)[0], signal.SIGKILL)
         self.publish(2)
         self.assertIn("no luck", self.wait_state("failing", 2)["reason"])
 
@@ -139,6 +154,7 @@ def once(i):
         first = c.value
         time.sleep(i % 5 / 100)
         assert c.value >= first
+once(0)  # the process keeps one file for SIGTERM
 before = os.listdir('/proc/self/fd')
 list(ThreadPoolExecutor(4).map(once, range(200)))
 assert os.listdir('/proc/self/fd') == before
@@ -147,7 +163,7 @@ os.wait()""")
             if service.poll() is None:
                 self.publish(value)
         service.expect("ChildProcessError")
-        self.assertNotIn("reader restarts", service.output())
+        self.assertNotIn("reader is not running", service.output())
 
     def test_go(self):
         self.publish({"per_second": 10})
