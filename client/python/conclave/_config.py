@@ -143,10 +143,10 @@ class Config:
 
     def _close(self, *, orderly: bool) -> None:
         self._closed = True
-        if not self._value.stale:
-            self._value.set_stale("the configuration is closed")
         if self._follower.pid == os.getpid():
             self._follower.close(orderly=orderly)
+        if not self._value.stale:
+            self._value.set_stale("the configuration is closed")
         _open_configs.discard(self)
 
 

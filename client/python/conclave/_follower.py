@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import enum
+import math
 import os
 import threading
 import time
@@ -19,6 +20,8 @@ from ._waiting import Waiters, has_green_threads, now, until
 RESTART_DELAY = 5.0  # a service manager also stops the child when it stops the service
 CLOSE_TIMEOUT = 5.0
 FIRST_READ_TIMEOUT = 4.0  # the child waits 3 s for a server
+OPENING_TIMEOUT = 1.0
+OLD_READER_OPENING_TIME = 0.25  # releases before `own-check` may still be opening when they send the first `check`
 QUIET_TIME = 0.05  # after this time without a message, the child has no further version queued
 YIELD_TIME = 0.001
 
@@ -56,6 +59,8 @@ class Follower:
         self._first_read_limit = now() + FIRST_READ_TIMEOUT
         self._quiet_from = 0.0
         self._is_checking = False
+        self._opening_time = 0.0
+        self._open_from = 0.0  # when the reader has finished opening
         self._known_version = value.version  # which an older version from the cache must not replace
         self._reader_is_stale = False
         self._postponed: tuple[int, str] | None = None  # a cached version that is older than the value
@@ -135,6 +140,11 @@ class Follower:
 
     def close(self, *, orderly: bool) -> None:
         """Ends the reader, and waits for that. Without `orderly`, rollouts and the cache count a crash."""
+        if orderly and self._reader and self._thread not in (None, threading.current_thread()):
+            # A reader that stops while it opens removes its report without `left`, which a rollout counts as a crash.
+            limit = now() + OPENING_TIMEOUT
+            while now() < min(self._open_from, limit):
+                time.sleep(YIELD_TIME)
         self.phase = Phase.CLOSED
         self._waiters.notify()
         if not (reader := self._reader):
@@ -242,14 +252,16 @@ class Follower:
     def _handle(self, reader: Reader, fields: list[str]) -> None:
         kind, value = fields[0], self._value
         if kind == "ready":
-            if value.health and "own-check" in fields[2:]:
+            is_recent = "own-check" in fields[2:]
+            self._open_from, self._opening_time = math.inf, 0 if is_recent else OLD_READER_OPENING_TIME
+            if value.health and is_recent:
                 reader.send("own-check")
         elif kind == "validate":
             self._answer(reader, value.validate(fields[2]))
         elif kind == "apply":
             self._answer(reader, self._apply(int(fields[1]), fields[2]))
         elif kind == "check":
-            self._is_checking = True
+            self._is_checking, self._open_from = True, min(self._open_from, now() + self._opening_time)
             self._answer(reader, value.check())
             self._is_checking = False
         elif kind == "stale":

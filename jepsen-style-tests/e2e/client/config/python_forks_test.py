@@ -85,6 +85,16 @@ class Forks(ReportsTest):
         self.assertEqual(service.wait(HANG_LIMIT_S), 0)
         wait_until(lambda: set(self.last_states().values()) == {"left"}, HANG_LIMIT_S, "all readers to leave")
 
+    def test_forks_that_exit_right_after_their_first_read_are_no_crashes(self) -> None:
+        self.publish(1)
+        self.python("conclave.config('checkout', instance='stays'); time.sleep(999)")
+        self.wait_state("applied", 1)
+        self.start("publish", self.tool.file("checkout.json", 2), "--stages", "100", "--bake", "1h")
+        self.wait_state("applied", 2)
+        forks = "for _ in range(30):\n    if not (pid := os.fork()): os._exit(c.value - 2)\n    os.waitpid(pid, 0)\n"
+        self.assertEqual(self.ended("c = conclave.config('checkout', instance='forks')\n" + forks + "c.close()"), "")
+        self.assertEqual({state for key, state in self.last_states().items() if "@forks/" in key}, {"left"})
+
     def test_only_a_failed_child_of_multiprocessing_is_a_crash(self) -> None:
         self.publish(1)
         ends = {"returns": "None", "terminated": "os.kill(os.getpid(), 15)", "raises": "1 / 0", "killed": "os.kill(os.getpid(), 9)"}
