@@ -71,13 +71,16 @@ class ServerTest(ReportsTest):
         self.assertEqual({self.get() for _ in range(6)}, {"2"})
         return server
 
-    def check_recycling(self, command: str, readers: int) -> None:
-        server = self.serve(command, readers)
+    def check_recycling(self, server: Started, readers: int) -> None:
         rollout = self.start("publish", self.tool.file("checkout.json", 2), *BAKE)
-        while len(self.processes("read of 2")) < 5:
+
+        def has_recycled() -> bool:
+            self.assertIn(rollout.poll(), (None, 0), rollout.output())
             self.get("/raise")
             self.assertIn(self.get(), ("1", "2", "stale"))
-            time.sleep(0.2)
+            return len(self.processes("read of 2")) >= 5
+
+        wait_until(has_recycled, HANG_LIMIT_S, "five workers to read the new value")
         self.assertEqual(rollout.wait(HANG_LIMIT_S), 0, rollout.output())
         self.wait_states(readers * ["applied"], 2)
         self.stop_without_a_crash(server)
@@ -130,7 +133,10 @@ class Uwsgi(ServerTest):
         self.check_updates_at_requests("--master --lazy-apps")
 
     def test_recycling_is_no_crash(self) -> None:
-        self.check_recycling(UWSGI + " --master --enable-threads --max-requests 5 --min-worker-lifetime 0", 2)
+        server = self.serve(UWSGI + " --master --enable-threads --max-requests 5 --min-worker-lifetime 0", 2)
+        self.send("/hang")  # this worker stays, because a stage needs a process that lives for its whole bake time
+        self.wait_event("hang")
+        self.check_recycling(server, 2)
 
     def test_a_fatal_version_is_abandoned(self) -> None:
         self.check_fatal_version(UWSGI + " --master --enable-threads", 2)
@@ -184,7 +190,7 @@ class Gunicorn(ServerTest):
         self.assertNotIn("KeyError", server.output())
 
     def test_recycling_is_no_crash(self) -> None:
-        self.check_recycling(GUNICORN + " --preload --max-requests 3", 3)
+        self.check_recycling(self.serve(GUNICORN + " --preload --max-requests 3", 3), 3)
 
     def test_a_fatal_version_is_abandoned(self) -> None:
         self.check_fatal_version(GUNICORN + " --preload", 3)
