@@ -6,6 +6,7 @@
 
 #include <chrono>
 #include <csignal>
+#include <cstdlib>
 #include <mutex>
 #include <optional>
 #include <string>
@@ -33,7 +34,9 @@ class ServiceReader : public ReadingCommand {
     // A service manager sends the service's signals to this process too.
     for (const int signal : {SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2}) std::signal(signal, SIG_IGN);
     const Signals signals;
-    Notify({"ready", "1", "own-check"});
+    // A service of an earlier release may compare the whole line.
+    const char* const highest = std::getenv("CONCLAVE_CONFIGURATION_PROTOCOL");
+    Notify({"ready", highest != nullptr && std::atoi(highest) >= 2 ? "2" : "1"});
     try {
       RequirePassword(tool.options());
       health().Validate(health());  // the service's own check also uses the other flags

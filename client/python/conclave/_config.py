@@ -69,6 +69,7 @@ def config(
             "--health-start-period": f"{milliseconds(health_start_period, 'health_start_period')}ms",
         }
     )
+    environment = {**environment, "CONCLAVE_CONFIGURATION_PROTOCOL": "2"}
     command = Command(find_program(program), flags, name, environment, milliseconds(health_interval, "health_interval"))
     value = Value(name, fallback, validate, HealthCheck(health, health_interval) if callable(health) else None)
     follower = Follower(value, command)

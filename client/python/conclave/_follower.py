@@ -21,7 +21,7 @@ RESTART_DELAY = 5.0  # a service manager also stops the child when it stops the 
 CLOSE_TIMEOUT = 5.0
 FIRST_READ_TIMEOUT = 4.0  # the child waits 3 s for a server
 OPENING_TIMEOUT = 1.0
-OLD_READER_OPENING_TIME = 0.25  # releases before `own-check` may still be opening when they send the first `check`
+OLD_READER_OPENING_TIME = 0.25  # a child with protocol version 1 may still be opening when it sends the first `check`
 QUIET_TIME = 0.05  # after this time without a message, the child has no further version queued
 YIELD_TIME = 0.001
 
@@ -252,7 +252,7 @@ class Follower:
     def _handle(self, reader: Reader, fields: list[str]) -> None:
         kind, value = fields[0], self._value
         if kind == "ready":
-            is_recent = "own-check" in fields[2:]
+            is_recent = int(fields[1]) >= 2
             self._open_from, self._opening_time = math.inf, 0 if is_recent else OLD_READER_OPENING_TIME
             if value.health and is_recent:
                 reader.send("own-check")

@@ -124,7 +124,7 @@ class Quick(ServiceTest):
         done = subprocess.run(
             [CTL, "config", "reader", "checkout"], env=self.tool.environment, input="hello\n", text=True, capture_output=True, timeout=HANG_LIMIT_S, check=False
         )
-        self.assertRegex(done.stdout, r"(?s)^ready 1\b.*\nerror unexpected%20line")
+        self.assertRegex(done.stdout, r"(?s)^ready 1\n.*error unexpected%20line")
 
 
 class Full(ServiceTest):
