@@ -115,7 +115,11 @@ Co<bool> Reporter::Reported(Duration longest) {
 Co<absl::Status> Reporter::Leave(std::string text, Duration longest) {
   const std::shared_ptr<State> state = state_;
   // The store has never heard of this process, or cannot any more.
-  if (state->lease == nullptr || core_->closed()) co_return absl::OkStatus();
+  if (state->lease == nullptr || core_->closed()) {
+    // A first report that followed now would vanish without `left`, which counts as a crash.
+    core_->Stop(std::exchange(run_, 0));
+    co_return absl::OkStatus();
+  }
   const Instant end = After(core_->lane().Now(), longest);
   Report(std::move(text));
   Co<bool> report = Reported(longest);
