@@ -152,7 +152,7 @@ StagePlan PlanStages(Tool& tool, const StageFlags& stages, const std::vector<Con
       if (moves) rollout.update.texts.insert(*text);
       text = moves ? update.texts.erase(text) : std::next(text);
     }
-    // A layer that is valid only with the new document has to go with it, although it stays untried.
+    // A layer that is valid only with the new document has to go with it, and stays untried.
     const std::optional<std::string> schema =
         change.schema_changed ? update.schemas.at(name) : SchemaOf(stored.at(name));
     const bool separable =

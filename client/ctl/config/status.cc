@@ -259,7 +259,7 @@ void PrintInstances(const std::vector<InstanceReport>& reports) {
   if (CountNames(reports) != reports.size()) {
     for (std::vector<std::string>& row : rows) {
       std::string cell = &row == &rows.front() ? "PROCESSES" : std::to_string(processes[row]);
-      row.insert(row.begin() + 1, std::move(cell));
+      row.push_back(std::move(cell));  // last, because scripts read the others by position
     }
   }
   PrintLines(TableOf(rows));

@@ -18,6 +18,7 @@ class Service:
     """Runs `config reader`, answers each request with `ok`, and keeps the other lines and each `apply`."""
 
     def __init__(self, environment, flags):
+        environment = environment | {"CONCLAVE_CONFIGURATION_PROTOCOL": "2"}
         self.child = subprocess.Popen(
             [CTL, "config", "reader", "app", *flags], env=environment, text=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL
         )
@@ -102,7 +103,7 @@ class Protocol(ServiceTest):
         wait_until(lambda: self.instances()[0].get("health_check"), HANG_LIMIT_S, "the report of the check")
         self.publish(2)
         self.assertTrue(self.wait_state("applied", 2)["health_check"])
-        self.assertEqual(service.lines, ["ready 1 own-check", "apply 1 1", "apply 2 2"])
+        self.assertEqual(service.lines, ["ready 2", "apply 1 1", "apply 2 2"])
 
     def test_each_report_of_a_reader_with_a_check_command_says_so(self):
         self.publish(1)
@@ -214,6 +215,6 @@ class Commands(ServiceTest):
             for process in range(3 if host == 0 else 1):
                 self.tool.run("put", f"config.seen/app@web{host}/{process}", '{"version": 1, "state": "applied"}')
         status = self.tool.run("config", "status", "app")
-        self.assertRegex(status, r"INSTANCE +PROCESSES +VERSION.*\nweb0 +3 +1 +applied.*\nweb1 +1 ")
+        self.assertRegex(status, r"INSTANCE +VERSION.*PROCESSES\nweb0 +1 +applied.* 3\nweb1 .* 1\n")
         self.assertIn("21 of 21 instances", status)
         self.assertEqual(json.loads(self.tool.run("config", "status", "app", "-w", "json"))["instance_count"], 21)
