@@ -4,7 +4,7 @@ conclave_library(conclave_checker
     bank.cc config_rules.cc dependency_graph.cc durability.cc key_versions.cc lease_rules.cc register_search.cc request_replay.cc
     revision_matching.cc revision_oracle.cc zookeeper/model.cc permission_state.cc verdict.cc zookeeper/stored_change.cc permission_rules.cc
   APART exactly_once.cc kv_history.cc watch_rules.cc
-  APART lock_rules.cc raise_rules.cc
+  APART deployment_rules.cc lock_rules.cc raise_rules.cc
   APART
     linearizability.cc list_order.cc register_anomalies.cc zookeeper/notifications.cc zookeeper/replay.cc zookeeper/rules.cc transactions.cc
     zookeeper/history.cc
