@@ -321,7 +321,19 @@
   BUG(kContradictedCopyDeleted, 293, "a removed member deletes entries that a rolled-back majority lacks", "unit test: jepsen-style-tests/simulator/forming/leftovers_test.cc") \
   /* Raising the revision. */ \
   BUG(kRaiseFallsShort, 294, "a raise ends one revision below the requested one", "raise-rules: raise-fell-short") \
-  BUG(kOvertakenRaiseApplied, 295, "a raise is compared with the revision only on arrival", "raise-rules: wrong-raise")
+  BUG(kOvertakenRaiseApplied, 295, "a raise is compared with the revision only on arrival", "raise-rules: wrong-raise") \
+  /* Deployments during a rollout. */ \
+  BUG(kStageSkipsCheckedInstances, 296, "a stage needs no instance that has a health check", "deployment-rules: check-skipped") \
+  BUG(kDeploymentStrandsRollout, 297, "a stage gets no replacements after three exits", "deployment-rules: stranded") \
+  BUG(kDeploymentIsCrashLoop, 298, "three exits are a crash loop, however long the processes have run", "deployment-rules: good-abandoned") \
+  BUG(kUnrelatedExitsIgnored, 299, "three early exits are a crash loop, although instances without the version exit too", "deployment-rules: good-abandoned") \
+  BUG(kOrderlyCrashLoopEndured, 300, "a crash loop does not abandon a rollout if its exits are in good order", "deployment-rules: loop-endured") \
+  BUG(kReplacementsDepleteFleet, 301, "a stage replaces instances that exit with the version until one is left", "deployment-rules: spread") \
+  BUG(kReplacementChosenByPlace, 302, "a stage replaces a restarted instance with one that has not had the version", "unit test: jepsen-style-tests/simulator/tests/rollout_deployment_test.cc") \
+  BUG(kReplayedExitsAreEarly, 303, "a new controller takes the deployments before its start for a crash loop", "unit test: jepsen-style-tests/simulator/tests/rollout_deployment_test.cc") \
+  BUG(kLastInstanceNotSpared, 304, "the last instance replaces one that has exited with the version", "deployment-rules: spread") \
+  BUG(kOldestInstanceNeverTried, 305, "a stage only takes the newest instances, however soon they are recycled", "unit test: jepsen-style-tests/simulator/tests/rollout_deployment_test.cc") \
+  BUG(kDeploymentsUseUpTheWait, 306, "a stage stops if deployments interrupt its bake twice", "unit test: jepsen-style-tests/simulator/tests/rollout_deployment_test.cc")
 // clang-format on
 
 namespace conclave {

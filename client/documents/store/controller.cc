@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <chrono>
 #include <functional>
+#include <limits>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -26,9 +27,8 @@ namespace {
 // worth a message.
 constexpr Duration kReportTime = Seconds(2);
 
-// After this many instances have exited with the staged version, a stage gets no replacements. A
-// version that makes its readers exit would otherwise reach all of them, one after the other.
-constexpr std::size_t kExitsMax = 3;
+// Deployments may keep interrupting the bake of a stage for this many bake times.
+constexpr std::int64_t kBakesMax = 10;
 
 // Earlier releases also begin the reason with these words.
 constexpr std::string_view kStopForEvidence = "the rollout of version ";
@@ -72,7 +72,9 @@ class Conductor {
   Decision Decide();
   // Advances a stage that has baked, once its instances have passed a check since then.
   Decision FinishStage(Instant baked);
-  Decision WaitForEvidence(std::string missing);
+  // Waits for the end of the bake time, which begins again whenever a reader is replaced.
+  Decision WaitForBake(Instant baked) const;
+  Decision WaitForEvidence(Evidence evidence);
   Txn Advance() const;
   Txn Store(Stage stage) const;
   Txn Abandon(std::string reason) const;
@@ -144,6 +146,7 @@ Co<void> Conductor::FollowReports(Conductor& self, std::int64_t since) {
   ControllerHost& host = *self.host_;
   const Keys keys = Keys::Prefix(ReportsPrefix(self.name_));
   if (SEEDED_BUG(kConductorForgets)) since = 0;
+  if (!SEEDED_BUG(kReplayedExitsAreEarly)) self.tally_.SetReplayedUntil(self.reading_.revision);
   while (true) {
     Co<absl::StatusOr<Listing>> list = host.List(keys, since);
     absl::StatusOr<Listing> present = co_await list;
@@ -225,7 +228,8 @@ Txn Conductor::Store(Stage stage) const {
 Txn Conductor::Advance() const {
   const auto next = std::upper_bound(stage_.steps.begin(), stage_.steps.end(), stage_.percent);
   if (next != stage_.steps.end()) {
-    return Store(AdvancedStage(stage_, *next, tally_.Candidates(stage_), tally_.reach().all));
+    return Store(
+        AdvancedStage(stage_, *next, tally_.Candidates(stage_), tally_.PartsToTry(stage_)));
   }
   Txn txn;
   AddConditions(reading_, version_, txn);
@@ -234,19 +238,20 @@ Txn Conductor::Advance() const {
   return fitted.ok() ? *std::move(fitted) : Abandon(std::string(fitted.status().message()));
 }
 
-Decision Conductor::WaitForEvidence(std::string missing) {
+Decision Conductor::WaitForEvidence(Evidence evidence) {
   const Instant now = host_->lane().Now();
   missing_since_ = missing_since_.value_or(now);
   const Instant notice = After(*missing_since_, kReportTime);
   Instant limit = kNever;
   if (options_->wait.has_value()) {
-    limit = After(*missing_since_, core::Bounded(*options_->wait));
+    // During a deployment some instance is always starting, so each gets the whole time.
+    limit = After(std::max(*missing_since_, evidence.since), core::Bounded(*options_->wait));
     // No instance has the version yet, so there is no result to wait for.
     if (stage_.percent == 0) limit = std::min(limit, notice);
   }
-  if (now >= limit) return {.needs_all_reports = true, .stop = std::move(missing)};
+  if (now >= limit) return {.needs_all_reports = true, .stop = std::move(evidence.missing)};
   if (now < notice) return {.until = std::min(notice, limit)};
-  return {.waiting = std::move(missing), .until = limit};
+  return {.waiting = std::move(evidence.missing), .until = limit};
 }
 
 Decision Conductor::FinishStage(Instant baked) {
@@ -257,7 +262,7 @@ Decision Conductor::FinishStage(Instant baked) {
   if (unchecked.empty() || stage_.force || SEEDED_BUG(kStageWithoutLastCheck)) {
     return {.write = Advance(), .needs_all_reports = true};
   }
-  if (requested) return WaitForEvidence(NoLastCheck(unchecked));
+  if (requested) return WaitForEvidence({.missing = NoLastCheck(unchecked)});
   missing_since_.reset();
   Stage stage = stage_;
   stage.check = check;
@@ -278,27 +283,39 @@ Decision Conductor::Decide() {
   }
   Evidence evidence = tally_.EvidenceFor(stage_);
   // A reader may have started or left since the stage began.
-  if (stage_.percent != 0 && !evidence.missing.empty() && tally_.left() < kExitsMax) {
+  if (stage_.percent != 0 && !evidence.missing.empty() && !tally_.DepletesFleet()) {
     Stage stage = stage_;
-    if (AddMissingReaders(stage, tally_.Candidates(stage), tally_.reach().all)) {
+    if (AddMissingReaders(stage, tally_.Candidates(stage), tally_.PartsToTry(stage))) {
       return {.write = Store(std::move(stage))};
     }
   }
   if (stage_.force || SEEDED_BUG(kStageWithoutEvidence)) evidence = {};
-  if (!evidence.missing.empty()) return WaitForEvidence(std::move(evidence.missing));
+  if (!evidence.missing.empty()) return WaitForEvidence(std::move(evidence));
   if (!std::exchange(baking_, true)) begun_ = now;
   const Duration bake = Seconds(std::max(stage_.bake_s, 0));
   const Instant baked = After(std::max(begun_, evidence.since), bake);
   if (stage_.percent == 0 || now >= baked) return FinishStage(baked);
   missing_since_.reset();
+  return WaitForBake(baked);
+}
+
+Decision Conductor::WaitForBake(Instant baked) const {
+  const Instant now = host_->lane().Now();
+  const std::int64_t bake_s = std::max(stage_.bake_s, 0);
+  const Duration bake = Seconds(bake_s);
   // Readers that keep restarting would otherwise delay the stage without a message.
   const Instant late = After(After(begun_, bake), kReportTime);
   if (now < late) return {.until = std::min(baked, late), .baked = baked};
   const std::string missing =
       "no instance has run the changed document or layer for the whole bake time";
   // A replacement reader gets the time for a whole bake of its own.
+  const Duration interrupted_max =
+      Seconds(std::min<std::int64_t>(kBakesMax * bake_s, std::numeric_limits<int>::max()));
+  Instant replaced = std::min(tally_.last_exit(), After(begun_, interrupted_max));
+  if (SEEDED_BUG(kDeploymentsUseUpTheWait)) replaced = late;
   const Instant limit =
-      options_->wait ? After(After(late, bake), core::Bounded(*options_->wait)) : kNever;
+      options_->wait ? After(After(std::max(late, replaced), bake), core::Bounded(*options_->wait))
+                     : kNever;
   if (now >= limit) return {.needs_all_reports = true, .stop = missing};
   return {.waiting = missing, .until = std::min(baked, limit), .baked = baked};
 }

@@ -18,6 +18,11 @@ using ChangeParts = std::set<std::string>;
 
 inline bool IsLayerPart(const std::string& part) { return !part.empty() && part[0] != '@'; }
 
+// Returns the part that stands for `part` on an instance with a health check. It needs a reader of
+// its own, because only such an instance shows that the service still works.
+inline std::string CheckedPart(const std::string& part) { return "@!" + part; }
+inline bool IsCheckedPart(const std::string& part) { return part.starts_with(CheckedPart("")); }
+
 // The layers that a reader asks for, in its order.
 using LayerList = std::vector<std::string>;
 

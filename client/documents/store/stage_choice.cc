@@ -43,9 +43,12 @@ bool AddPartReaders(Stage& stage, const StageCandidates& candidates, ChangeParts
   for (const StageCandidate& candidate : candidates) {
     if (HasVersion(candidate, stage)) mark_read(candidate);
   }
+  const auto rank = [&](const StageCandidate& reader) {
+    return std::pair(count_unread(reader), reader.preference);
+  };
   bool added = false;
   while (!unread.empty()) {
-    const auto best = std::ranges::max_element(candidates, {}, count_unread);
+    const auto best = std::ranges::max_element(candidates, {}, rank);
     if (best == candidates.end() || count_unread(*best) == 0) break;
     stage.include.insert(best->name);
     mark_read(*best);
@@ -60,9 +63,29 @@ bool IsLastSpared(const StageCandidates& candidates) {
   return candidates.size() == 1 && candidates.front().spared;
 }
 
+// Returns the parts for which the stage may take another instance. The document is one of them if
+// any instance will do.
+ChangeParts PartsToRead(const StageCandidates& candidates, const ChangeParts& changed) {
+  ChangeParts parts;
+  for (const std::string& part : changed) {
+    // An instance without a health check would get the version for nothing.
+    if (part.empty() || changed.contains(CheckedPart(part))) continue;
+    const auto reads = [&](const StageCandidate& each) { return each.parts.contains(part); };
+    const auto readers = static_cast<std::size_t>(std::ranges::count_if(candidates, reads));
+    if (part == CheckedPart("") && readers == candidates.size()) {
+      parts.insert("");
+    } else if (readers != 1 || !std::ranges::find_if(candidates, reads)->spared) {
+      parts.insert(part);
+    }
+  }
+  if (!changed.contains(CheckedPart(""))) parts.insert("");
+  return parts;
+}
+
 bool AddDocumentReader(Stage& stage, const StageCandidates& candidates) {
   if (candidates.empty() || CountTaken(candidates, stage) > 0) return false;
-  const StageCandidate& first = candidates.front();
+  const StageCandidate& first =
+      *std::ranges::max_element(candidates, {}, &StageCandidate::preference);
   if (first.obeys_names) {
     stage.include.insert(first.name);
   } else {
@@ -81,11 +104,12 @@ AddedReaders AddReaders(Stage& stage, const StageCandidates& candidates,
                         const ChangeParts& changed) {
   StageCandidates healthy = candidates;
   std::erase_if(healthy, [](const StageCandidate& each) { return !each.healthy; });
-  AddedReaders added{.for_parts = AddPartReaders(stage, healthy, changed)};
-  added.for_parts |= AddPartReaders(stage, candidates, changed);
+  const ChangeParts parts = PartsToRead(candidates, changed);
+  AddedReaders added{.for_parts = AddPartReaders(stage, healthy, parts)};
+  added.for_parts |= AddPartReaders(stage, candidates, parts);
   const bool takes_last =
       candidates.size() > 1 && CountTaken(candidates, stage) + 1 == candidates.size();
-  added.for_document = !takes_last && !IsLastSpared(candidates) &&
+  added.for_document = parts.contains("") && !takes_last && !IsLastSpared(candidates) &&
                        AddDocumentReader(stage, healthy.empty() ? candidates : healthy);
   return added;
 }

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <string>
 #include <vector>
 
@@ -18,8 +19,9 @@ struct StageCandidate {
   int place = 0;
   ChangeParts parts = {};   // that it would get
   bool obeys_names = true;  // false for a reader of an earlier release, which ignores `include`
-  bool spared = false;  // it has kept the old version since before another instance got the new one
+  bool spared = false;  // it kept the old version while another instance exited with the new one
   bool healthy = true;
+  std::int64_t preference = 0;  // as a replacement; the place decides among equals
 };
 
 // Returns how many of `instances` a stage takes: `percent` of them, rounded up, but below 100 %

@@ -6,6 +6,7 @@
 #include <functional>
 #include <utility>
 
+#include "base/seeded_bug.h"
 #include "client/documents/keys.h"
 #include "client/documents/store/reading.h"
 
@@ -13,8 +14,6 @@ namespace conclave::config {
 namespace {
 
 constexpr std::size_t kListedMax = 10;
-// A supervisor may stop a reader in good order each time that its service crashes.
-constexpr int kRestartsMax = 3;
 
 bool IsRunning(const InstanceReport& report) {
   return !report.state.empty() && report.state != "left";
@@ -29,6 +28,9 @@ std::string TextOfLabels(const ConfigLabels& labels) {
 }
 
 std::string TextOfPart(const std::string& part) {
+  if (IsCheckedPart(part)) {
+    return TextOfPart(part.substr(CheckedPart("").size())) + " with a health check";
+  }
   return part.empty()        ? "the document"
          : IsLayerPart(part) ? "the layer " + part
                              : "a changed value";
@@ -53,7 +55,7 @@ std::string NoLastCheck(const std::set<std::string>& instances) {
 void Tally::Apply(const Changes& changes, Instant now) {
   for (const Event& event : changes.events) {
     if (event.deleted) {
-      Delete(event.pair.key);
+      Delete(event.pair.key, now);
     } else {
       Put(event.pair, now);
     }
@@ -62,6 +64,7 @@ void Tally::Apply(const Changes& changes, Instant now) {
 }
 
 void Tally::Reset(const Listing& listing, Instant now) {
+  replayed_until_ = std::max(replayed_until_, listing.revision);
   std::set<std::string> gone;
   for (const auto& [key, entry] : reports_) gone.insert(key);
   for (const KeyValue& pair : listing.pairs) {
@@ -69,31 +72,36 @@ void Tally::Reset(const Listing& listing, Instant now) {
     Put(pair, now);
   }
   // Their last reports are unknown, so they do not count as vanished.
-  for (const std::string& key : gone) reports_.erase(key);
+  for (const std::string& key : gone) Count(reports_.extract(key).mapped(), -1);
   revision_ = listing.revision;
 }
 
 void Tally::Put(const KeyValue& pair, Instant now) {
-  Entry& entry = reports_[pair.key];
+  Entry& entry = reports_.try_emplace(pair.key, Entry{.seen = now}).first->second;
+  const bool had_left = entry.report.state == "left";
+  Count(entry, -1);
   entry.report = ReportOf(name_, pair);
   const InstanceReport& report = entry.report;
   entry.place = PlaceInStage(name_, version_, report.name);
-  entry.created = pair.create_revision;
   const bool staged = report.version == version_ && !report.state.empty();
+  // The last report has the old version if the process exits while it loads the new one.
+  if (!staged && IsRunning(report)) entry.staged = 0;
+  if (staged && entry.staged == 0) entry.staged = pair.mod_revision;
+  Count(entry, +1);
   if (staged && report.state == "applied") {
     entry.applied = entry.applied.value_or(now);
   } else {
     entry.relapsed = staged && (entry.relapsed || entry.applied.has_value());
     entry.applied.reset();
   }
+  if (!had_left || IsRunning(report)) UpdateLife(entry, pair, now);
   if (report.layers.has_value()) layer_lists_.insert(*report.layers);
+  if (report.health_check && IsRunning(report)) checked_.insert(KindOf(report));
   if (report.state == "applied") healthy_.insert(report.name);
   if (report.state == "failing" && !staged) healthy_.erase(report.name);
   if (!staged) return;
-  if (first_tried_ == 0) first_tried_ = pair.mod_revision;
-  auto& lists = tried_[report.name];
-  if (IsRunning(report)) lists.insert(report.layers);
-  if (report.state == "left") left_.insert(report.name);
+  std::set<Kind>& kinds = tried_[report.name];
+  if (IsRunning(report)) kinds.insert(KindOf(report));
   // A reader that has restarted with the version does not know that it was healthy before.
   if (report.unhealthy_before && !healthy_.contains(report.name)) return;
   if (report.state == "rejected" || report.state == "failing") {
@@ -101,15 +109,58 @@ void Tally::Put(const KeyValue& pair, Instant now) {
   }
 }
 
-void Tally::Delete(const std::string& key) {
+void Tally::Delete(const std::string& key, Instant now) {
   const auto removed = reports_.extract(key);
-  if (removed.empty() || removed.mapped().report.version != version_) return;
-  const InstanceReport& last = removed.mapped().report;
-  if (IsRunning(last)) failed_.emplace(last.name, "stopped reporting");
+  if (removed.empty()) return;
+  const Entry& entry = removed.mapped();
+  Count(entry, -1);
+  if (entry.staged == 0) return;
+  if (IsRunning(entry.report)) {
+    failed_.emplace(entry.report.name, "stopped reporting");
+  } else {
+    last_exit_ = now;
+  }
+}
+
+void Tally::Count(const Entry& entry, int change) {
+  if (!IsRunning(entry.report)) return;
+  if (entry.staged != 0 && change > 0) staged_.insert(entry.staged);
+  if (entry.staged != 0 && change < 0) staged_.erase(staged_.find(entry.staged));
+  int& processes = lives_[entry.report.name].processes;
+  if (processes == 0) ++running_;
+  processes += change;
+  if (processes == 0) --running_;
+}
+
+void Tally::UpdateLife(const Entry& entry, const KeyValue& pair, Instant now) {
+  const InstanceReport& report = entry.report;
+  Life& life = lives_[report.name];
+  if (life.started == 0) life.started = pair.create_revision;
+  if (life.staged == 0) life.staged = entry.staged;
+  if (entry.applied.has_value()) {
+    const bool replayed = pair.mod_revision <= replayed_until_;
+    life.early_until = std::min(life.early_until, replayed ? now : now + kEarlyExit);
+  }
+  if (IsRunning(report)) life.kind = KindOf(report);
   // The workers of one instance may be replaced one by one.
-  const auto other = reports_.lower_bound(ReportsPrefix(name_, last.name));
-  if (other != reports_.end() && other->second.report.name == last.name) return;
-  if (++exits_[last.name] == kRestartsMax) failed_.emplace(last.name, "keeps restarting");
+  if (report.state != "left" || life.processes > 0) return;
+  if (entry.staged != 0) {
+    const std::int64_t oldest_reader = staged_.empty() ? pair.mod_revision : *staged_.begin();
+    const bool loops = exits_.Add({.name = report.name,
+                                   .started = life.started,
+                                   .staged = life.staged,
+                                   .left = pair.mod_revision,
+                                   .peer_left = unrelated_exits_[life.kind],
+                                   .oldest_reader = oldest_reader,
+                                   .early = now < life.early_until,
+
+                                   .remaining = running_});
+    if (loops) failed_.emplace(report.name, "keeps restarting");
+  } else {
+    exits_.AddUnrelated(pair.mod_revision, running_);
+    unrelated_exits_[life.kind] = pair.mod_revision;
+  }
+  lives_.erase(report.name);
 }
 
 std::vector<ConfigInstance> Tally::Present() const {
@@ -130,7 +181,7 @@ std::string Tally::Trouble(int fail_percent) const {
   Group all;
   // In this order, the reason names a layer if it can.
   std::map<std::string, Group, std::greater<>> groups;
-  for (const auto& [instance, lists] : tried_) {
+  for (const auto& [instance, kinds] : tried_) {
     const auto failure = failed_.find(instance);
     const auto count = [&](Group& group) {
       ++group.tried;
@@ -139,7 +190,7 @@ std::string Tally::Trouble(int fail_percent) const {
     };
     count(all);
     ChangeParts parts;
-    for (const auto& layers : lists) parts.merge(ChangeParts(PartsOf(layers)));
+    for (const Kind& kind : kinds) parts.merge(PartsOf(kind.layers, kind.health_check));
     for (const std::string& part : parts) count(groups[part]);
   }
   const auto trouble = [&](const std::string& part, const Group& group) -> std::string {
@@ -147,23 +198,46 @@ std::string Tally::Trouble(int fail_percent) const {
     return fmt::format("{} of {} instances that received {} are unhealthy; {}", group.failed,
                        group.tried, part.empty() ? "it" : TextOfPart(part), group.example);
   };
-  for (const auto& [part, group] : groups) {
-    if (std::string text = trouble(part, group); !text.empty()) return text;
+  for (const bool checked : {false, true}) {
+    for (const auto& [part, group] : groups) {
+      if (IsCheckedPart(part) != checked) continue;
+      if (std::string text = trouble(part, group); !text.empty()) return text;
+    }
   }
   return trouble("", all);
 }
 
-const ChangeParts& Tally::PartsOf(const std::optional<LayerList>& layers) const {
-  return layers.has_value() ? reach_.by_layers.at(*layers) : reach_.of_unknown_layers;
+Tally::Kind Tally::KindOf(const InstanceReport& report) {
+  return {.labels = report.labels, .layers = report.layers, .health_check = report.health_check};
+}
+
+ChangeParts Tally::PartsOf(const std::optional<LayerList>& layers, bool health_check) const {
+  const ChangeParts& plain =
+      layers.has_value() ? reach_.by_layers.at(*layers) : reach_.of_unknown_layers;
+  if (!health_check || SEEDED_BUG(kStageSkipsCheckedInstances)) return plain;
+  ChangeParts parts = plain;
+  for (const std::string& part : plain) parts.insert(CheckedPart(part));
+  return parts;
+}
+
+ChangeParts Tally::PartsToTry(const Stage& stage) const {
+  ChangeParts parts = reach_.all;
+  for (const Kind& kind : checked_) {
+    if (!HasLabels({.name = "", .labels = kind.labels}, stage.only)) continue;
+    parts.merge(PartsOf(kind.layers, kind.health_check));
+  }
+  return parts;
 }
 
 Tally::Readers Tally::ReadersOf(const Stage& stage) const {
   Readers readers;
-  for (const std::string& part : reach_.all) readers[part];
+  for (const std::string& part : PartsToTry(stage)) readers[part];
   for (const auto& [key, entry] : reports_) {
     const InstanceReport& report = entry.report;
     if (!IsRunning(report) || !HasLabels({report.name, report.labels}, stage.only)) continue;
-    for (const std::string& part : PartsOf(report.layers)) readers[part].push_back(&entry);
+    for (const std::string& part : PartsOf(report.layers, report.health_check)) {
+      readers[part].push_back(&entry);
+    }
   }
   return readers;
 }
@@ -174,14 +248,19 @@ bool Tally::InStage(const Entry& entry, const Stage& stage) const {
   return TakesPart(instance, name_, static_cast<const ConfigStage&>(stage));
 }
 
-std::set<std::string> Tally::Unanswered(const Stage& stage) const {
+Evidence Tally::Unanswered(const Stage& stage) const {
   std::set<std::string> names;
+  Instant since = kNever;
   for (const auto& [key, entry] : reports_) {
     const InstanceReport& report = entry.report;
     const bool answered = report.version == version_ && report.state != "trying";
-    if (IsRunning(report) && !answered && InStage(entry, stage)) names.insert(report.name);
+    if (!IsRunning(report) || answered || !InStage(entry, stage)) continue;
+    names.insert(report.name);
+    since = std::min(since, entry.seen);
   }
-  return names;
+  if (names.empty()) return {};
+  return {.missing = fmt::format("no result for version {} from {}", version_, ShortList(names)),
+          .since = since};
 }
 
 std::set<std::string> Tally::Unchecked(const Stage& stage, std::int64_t number) const {
@@ -226,6 +305,9 @@ std::string Tally::NoReader(const Stage& stage, ChangeParts parts) const {
   }
   const std::string which =
       stage.only.empty() ? "" : " with the labels " + TextOfLabels(stage.only);
+  if (std::ranges::all_of(parts, IsCheckedPart)) {
+    return fmt::format("no running instance{} reads {}", which, TextOfPart(*parts.begin()));
+  }
   const std::string unknown = without_layers == 0
                                   ? ""
                                   : fmt::format("; {} of {} instances do not report their layers",
@@ -256,7 +338,7 @@ Instant Tally::StableSince(const Stage& stage) const {
 Evidence Tally::EvidenceFor(const Stage& stage) const {
   Evidence evidence{.since = StableSince(stage)};
   ChangeParts unread;
-  std::set<std::string> untried;
+  ChangeParts untried;
   for (const auto& [part, readers] : ReadersOf(stage)) {
     if (readers.empty()) unread.insert(part);
     Instant first = kNever;
@@ -265,19 +347,20 @@ Evidence Tally::EvidenceFor(const Stage& stage) const {
         first = *reader->applied;
       }
     }
-    if (first == kNever) untried.insert(TextOfPart(part));
+    if (first == kNever) untried.insert(part);
     evidence.since = std::max(evidence.since, first);
   }
   if (!unread.empty()) return {.missing = NoReader(stage, unread)};
   if (stage.percent == 0) return {};
-  if (const std::set<std::string> names = Unanswered(stage); !names.empty()) {
-    return {.missing = fmt::format("no result for version {} from {}", version_, ShortList(names))};
+  if (Evidence results = Unanswered(stage); !results.missing.empty()) return results;
+  if (untried.empty()) return evidence;
+  std::set<std::string> texts;
+  for (const std::string& part : untried) {
+    if (!untried.contains(CheckedPart(part))) texts.insert(TextOfPart(part));
   }
-  if (!untried.empty()) {
-    return {.missing = fmt::format("no instance in the stage runs {} of version {}",
-                                   ShortList(untried), version_)};
-  }
-  return evidence;
+  return {.missing = fmt::format(
+              "no instance in the stage runs {} of version {}{}", ShortList(texts), version_,
+              DepletesFleet() ? ", and those that exited with it have not returned" : "")};
 }
 
 std::vector<StageCandidate> Tally::Candidates(const Stage& stage) const {
@@ -288,15 +371,20 @@ std::vector<StageCandidate> Tally::Candidates(const Stage& stage) const {
     StageCandidate& candidate = by_name[report.name];
     candidate.name = report.name;
     candidate.place = entry.place;
-    candidate.parts.merge(ChangeParts(PartsOf(report.layers)));
+    candidate.parts.merge(PartsOf(report.layers, report.health_check));
     if (!report.layers.has_value()) candidate.obeys_names = false;
     // An instance that the version has broken gets no replacement.
     if (report.state == "failing" && !failed_.contains(report.name)) candidate.healthy = false;
-    if (entry.created < first_tried_ && !tried_.contains(report.name)) candidate.spared = true;
   }
   std::vector<StageCandidate> candidates;
   candidates.reserve(by_name.size());
-  for (auto& [name, candidate] : by_name) candidates.push_back(std::move(candidate));
+  for (auto& [name, candidate] : by_name) {
+    const std::int64_t started = lives_.at(name).started;
+    candidate.spared = exits_.IsSurvivor(started) && !tried_.contains(name);
+    // A threshold for the preferred instance would admit all instances with lower places.
+    if (candidate.obeys_names) candidate.preference = exits_.Preference(started);
+    candidates.push_back(std::move(candidate));
+  }
   // A forced rollout that affects no instance still has stages.
   const auto unaffected = [](const StageCandidate& each) { return each.parts.empty(); };
   if (!stage.force || !std::ranges::all_of(candidates, unaffected)) {

@@ -12,6 +12,7 @@ conclave_test(dynamic_config_test
   SOURCES config_seeded_bugs_test.cc last_good_test.cc publish_test.cc reading_test.cc roll_out_test.cc update_test.cc
     cluster_rollout_test.cc rollout_evidence_test.cc stage_choice_test.cc
     staleness_test.cc withdrawn_version_test.cc
+  APART rollout_deployment_test.cc
   DEPS conclave_workload_sim
   LABELS sim
   ONE_THREAD)

@@ -303,6 +303,35 @@ TEST_F(RollOutTest, TheBakeTimeBeginsWhenTheLastInstanceHasAnswered) {
   EXPECT_EQ(conducting.result().value_or("error"), "");
 }
 
+TEST_F(RollOutTest, EachInstanceOfADeploymentGetsTheWholeWaitToStart) {
+  const auto name = [](int i) { return "starting" + std::to_string(i); };
+  ReportByHand(name(0), {{"version", 1}, {"state", "applied"}});
+  Stage({.percent = {100}, .bake = std::chrono::seconds(5)});
+  Waiting<std::string> conducting = Conduct("conductor");
+  for (int i = 1; i <= 4; ++i) {
+    Run(Seconds(40));
+    ReportByHand(name(i), {{"version", 2}, {"state", "trying"}});
+    ReportByHand(name(i - 1), {{"version", 2}, {"state", "applied"}});
+  }
+  Run(Seconds(55));
+  EXPECT_FALSE(conducting.done());
+  ASSERT_TRUE(RunUntil([&] { return conducting.done(); }, Seconds(10)));
+  EXPECT_THAT(conducting.result().status().ToString(), HasSubstr("from starting4"));
+}
+
+TEST_F(RollOutTest, ShortJobsAmongLastingReadersAreNoCrashLoop) {
+  Stage({.percent = {100}, .bake = std::chrono::seconds(30), .fail_percent = 0});
+  Waiting<std::string> conducting = Conduct("conductor");
+  for (int job = 0; job < 5; ++job) {
+    Run(Seconds(1));
+    ReportByHand("job" + std::to_string(job), {{"version", 2}, {"state", "applied"}});
+    Run(Seconds(1));
+    ReportByHand("job" + std::to_string(job), {{"version", 2}, {"state", "left"}});
+  }
+  ASSERT_TRUE(RunUntil([&] { return conducting.done(); }, Seconds(30)));
+  EXPECT_EQ(conducting.result().value_or("error"), "");
+}
+
 TEST_F(RollOutTest, ItStopsIfItsOnlyReaderKeepsRestarting) {
   readers_.clear();
   ReportByHand("only", {{"version", 1}, {"state", "applied"}});

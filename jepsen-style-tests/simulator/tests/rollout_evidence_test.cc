@@ -36,6 +36,7 @@ class CheckedService : public config::Consumer {
     return health_(n_, checks_++) ? absl::OkStatus() : absl::UnknownError("it is down");
   }
   config::HealthPolicy health_policy() const override { return policy_; }
+  config::ServiceFacts facts() const override { return {.has_health_check = true}; }
   void OnRejected(const std::string&) override {}
   void OnReadError(const absl::Status&, bool) override {}
 
@@ -66,6 +67,12 @@ class RolloutEvidenceTest : public ConfigTest {
     }
     Run(Seconds(10));
   }
+  void StartWorkers(int count, const Options& options = {}) {
+    for (int i = 0; i < count; ++i) {
+      workers_.push_back(Open("worker" + std::to_string(workers_.size()), options));
+    }
+    Run(Seconds(1));
+  }
   void Stage(const std::string& text = R"({"n": 2})", std::vector<int> percent = {10, 50}) {
     Publish({{kCheckout, text}}, {.steps = ConfigSteps{.percent = std::move(percent),
                                                        .bake = std::chrono::seconds(20)}});
@@ -89,6 +96,7 @@ class RolloutEvidenceTest : public ConfigTest {
 
   std::vector<std::shared_ptr<CheckedService>> services_;
   std::vector<internal::ConfigHandle> handles_;
+  std::vector<JsonConfig> workers_;
 };
 
 TEST_F(RolloutEvidenceTest, AServiceThatCrashesAndRestartsBetweenChecksFails) {
@@ -190,6 +198,54 @@ TEST_F(RolloutEvidenceTest, TheFirstStageTriesEveryChangedValue) {
     Stage(R"({"n": 2, "harmless": true})", {10});
     EXPECT_THAT(Outcome(), HasSubstr("1 of 1 instances that received a changed value"));
   }
+}
+
+TEST_F(RolloutEvidenceTest, TheFirstStageTakesAnInstanceWithAHealthCheck) {
+  StartWorkers(12);
+  Start(1, OnlyWithOld);
+  for (int version = 0; version < 5; ++version) {
+    Stage(R"({"n": 2})", {1});
+    EXPECT_THAT(Outcome(), HasSubstr("1 of 1 instances that received it are unhealthy"));
+  }
+}
+
+TEST_F(RolloutEvidenceTest, WorkersDoNotDiluteTheFailuresOfCheckedInstances) {
+  StartWorkers(30);
+  Start(1, OnlyWithOld);
+  Stage(R"({"n": 2})", {90});
+  EXPECT_THAT(Outcome(), HasSubstr("1 of 1 instances that received the document with a health"));
+}
+
+TEST_F(RolloutEvidenceTest, EachChangedLayerIsTriedWithAHealthCheck) {
+  StartWorkers(8, {.layers = {"staging"}});
+  Start(8, Always);
+  Start(1, [](int n, int) { return n != 3; }, {}, {"staging"});
+  for (int version = 0; version < 5; ++version) {
+    Publish({{kCheckout, R"({"n": 2})"}, {"checkout@staging", R"({"n": 3})"}},
+            {.steps = ConfigSteps{.percent = {1}, .bake = std::chrono::seconds(20)}});
+    EXPECT_THAT(Outcome(), HasSubstr("s8 failing"));
+  }
+}
+
+TEST_F(RolloutEvidenceTest, ACheckedInstanceThatWasDownBeforeStopsItUntilAnotherPasses) {
+  StartWorkers(4);
+  Start(1, [](int, int) { return false; });
+  Stage();
+  EXPECT_THAT(Outcome(), HasSubstr("no instance in the stage runs the document with a health"));
+  Start(1, Always);
+  EXPECT_EQ(Outcome(), "");
+}
+
+TEST_F(RolloutEvidenceTest, UnaffectedAndExcludedHealthChecksAreNotRequired) {
+  StartWorkers(2, {.labels = {{"tier", "worker"}}});
+  Start(1, OnlyWithOld, {}, {"staging"});
+  Stage();
+  EXPECT_EQ(Outcome(), "");
+  Start(1, Always);
+  Publish({{kCheckout, R"({"n": 3})"}},
+          {.steps = ConfigSteps{
+               .percent = {50}, .bake = std::chrono::seconds(5), .only = {{"tier", "worker"}}}});
+  EXPECT_EQ(Outcome(), "");
 }
 
 TEST(ReachTest, FollowsProfilesAndRecognizesComments) {

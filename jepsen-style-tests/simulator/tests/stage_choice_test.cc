@@ -83,5 +83,14 @@ TEST(StageChoiceTest, OnlyReadersOfChangedLayersExceedTheShare) {
   EXPECT_EQ(next.note, "");
 }
 
+TEST(StageChoiceTest, ALargeStageTakesTheCheckedInstanceWithinItsShare) {
+  std::vector<StageCandidate> fleet = Fleet(2, 1500);
+  fleet.back().parts = {"", CheckedPart("")};
+  const Stage stage = AdvancedStage({{.version = {.number = 2}}}, 10, fleet, fleet.back().parts);
+  EXPECT_GT(stage.below, 0);
+  EXPECT_THAT(Takers(fleet, stage), testing::Contains(fleet.back().name));
+  EXPECT_EQ(Takers(fleet, stage).size(), 150U);
+}
+
 }  // namespace
 }  // namespace conclave::config
