@@ -14,7 +14,7 @@ conclave_library(conclave_workload SIMULATION
     all_workloads.cc call_recorder.cc client_process.cc cluster_checks.cc health.cc observers.cc permission_requests.cc
     zookeeper/in_world.cc backup.cc lease_under_leaders.cc membership.cc permissions.cc
   APART compaction.cc lock_service.cc raise.cc reader.cc
-  APART config_fleet.cc
+  APART config_deployment.cc config_fleet.cc
   APART shared_request_ids.cc leadership.cc soup.cc
   DEPS conclave_base conclave_checker conclave_kv_backup conclave_kvstore conclave_portable_workloads conclave_sim_world fmt::fmt)
 conclave_test(workload_test

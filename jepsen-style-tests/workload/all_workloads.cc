@@ -28,6 +28,7 @@ std::span<const WorkloadEntry> AllWorkloads() {
       {.name = "bank", .make = InWorld<MakeBank>},
       {.name = "compaction", .needs_company = true, .make = MakeCompaction},
       {.name = "config", .drawn_apart = true, .make = ConfigInWorld},
+      {.name = "deployment", .on_request = true, .make = MakeDeployment},
       {.name = "election", .make = LocksInWorld<MakeElection>},
       {.name = "leadership", .needs_company = true, .make = MakeLeadership},
       {.name = "lease", .make = MakeLeaseUnderLeaders},

@@ -31,6 +31,7 @@ class SimulatedWorkload : public Workload {
 
 std::unique_ptr<Workload> MakeBackup(World* world, History* history, Random random);
 std::unique_ptr<Workload> MakeCompaction(World* world, History* history, Random random);
+std::unique_ptr<Workload> MakeDeployment(World* world, History* history, Random random);
 std::unique_ptr<Workload> MakeLeadership(World* world, History* history, Random random);
 std::unique_ptr<Workload> MakeLeaseUnderLeaders(World* world, History* history, Random random);
 std::unique_ptr<Workload> MakeLockService(World* world, History* history, Random random);

@@ -20,6 +20,9 @@ conclave_add_test(sim_healthy_fresh LABELS sim load full COMMAND ${simulate} --w
 set(raise --workload raise --workload backup --workload compaction --workload lock --workload watch --workload zookeeper)
 conclave_add_test(sim_raise LABELS sim load covered COMMAND ${simulate} ${raise} --seeds 10)
 conclave_add_test(sim_raise_fresh LABELS sim load full COMMAND ${simulate} ${raise} --fresh --seeds 200)
+# No seed draws the workload `deployment` either.
+conclave_add_test(sim_deployment LABELS sim load covered COMMAND ${simulate} --workload deployment --seeds 20)
+conclave_add_test(sim_deployment_fresh LABELS sim load full COMMAND ${simulate} --workload deployment --fresh --seeds 300)
 conclave_add_test(sim_same_trace LABELS sim load full COMMAND ${simulate} --seeds 50 --twice)
 # A simulator that finds nothing would pass all the others. These bugs are of the log, of value files, of the core, of reads and of
 # watches; the last five need what few runs have: a conflict under a snapshot, damage, two changes of membership at once, replicas.

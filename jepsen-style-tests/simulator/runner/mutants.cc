@@ -156,6 +156,7 @@ RunResult RunForActiveMutant(uint64_t seed) {
     if (!IsSeeded(bug.bug)) continue;
     if (bug.checker.starts_with("restraint: ")) options.workloads = {kHealthyWorkload};
     if (bug.checker.starts_with("raise-rules: ")) options.workloads = {"raise"};
+    if (bug.checker.starts_with("deployment-rules: ")) options.workloads = {"deployment"};
   }
 #endif
   return RunSeed(seed, options);
