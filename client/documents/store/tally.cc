@@ -13,6 +13,10 @@
 namespace conclave::config {
 namespace {
 
+// After this many workers in a row, an instance is taken to recycle them, so that none may live for
+// the bake time. Fewer are a deployment, whose new process must bake the version itself.
+constexpr int kRecycledWorkersMin = 3;
+
 constexpr std::size_t kListedMax = 10;
 
 bool IsRunning(const InstanceReport& report) {
@@ -80,7 +84,12 @@ void Tally::Put(const KeyValue& pair, Instant now) {
   Entry& entry = reports_.try_emplace(pair.key, Entry{.seen = now}).first->second;
   const bool had_left = entry.report.state == "left";
   Count(entry, -1);
-  entry.report = ReportOf(name_, pair);
+  InstanceReport next = ReportOf(name_, pair);
+  // The last report has no layers, so this comes first.
+  if (next.state == "left" && entry.applied && now >= *entry.applied + kEarlyExit) {
+    PassOnBakeTime(entry);
+  }
+  entry.report = std::move(next);
   const InstanceReport& report = entry.report;
   entry.place = PlaceInStage(name_, version_, report.name);
   const bool staged = report.version == version_ && !report.state.empty();
@@ -132,6 +141,24 @@ void Tally::Count(const Entry& entry, int change) {
   if (processes == 0) --running_;
 }
 
+void Tally::PassOnBakeTime(const Entry& worker) {
+  if (worker.relapsed) return;
+  const Instant since = std::min(*worker.applied, worker.predecessors_applied);
+  const std::string prefix = ReportsPrefix(name_, worker.report.name);
+  for (auto each = reports_.lower_bound(prefix);
+       each != reports_.end() && each->first.starts_with(prefix); ++each) {
+    Entry& other = each->second;
+    // Only a younger worker continues the sequence.
+    if (!other.applied || *other.applied <= *worker.applied ||
+        other.report.name != worker.report.name || other.report.layers != worker.report.layers ||
+        other.report.health_check != worker.report.health_check) {
+      continue;
+    }
+    other.predecessors = std::max(other.predecessors, worker.predecessors + 1);
+    other.predecessors_applied = std::min(other.predecessors_applied, since);
+  }
+}
+
 void Tally::UpdateLife(const Entry& entry, const KeyValue& pair, Instant now) {
   const InstanceReport& report = entry.report;
   Life& life = lives_[report.name];
@@ -153,7 +180,6 @@ void Tally::UpdateLife(const Entry& entry, const KeyValue& pair, Instant now) {
                                    .peer_left = unrelated_exits_[life.kind],
                                    .oldest_reader = oldest_reader,
                                    .early = now < life.early_until,
-
                                    .remaining = running_});
     if (loops) failed_.emplace(report.name, "keeps restarting");
   } else {
@@ -343,9 +369,10 @@ Evidence Tally::EvidenceFor(const Stage& stage) const {
     if (readers.empty()) unread.insert(part);
     Instant first = kNever;
     for (const Entry* reader : readers) {
-      if (reader->applied.has_value() && *reader->applied < first && InStage(*reader, stage)) {
-        first = *reader->applied;
-      }
+      if (!reader->applied.has_value()) continue;
+      const bool recycled = reader->predecessors >= kRecycledWorkersMin && !reader->relapsed;
+      const Instant since = recycled ? reader->predecessors_applied : *reader->applied;
+      if (since < first && InStage(*reader, stage)) first = since;
     }
     if (first == kNever) untried.insert(part);
     evidence.since = std::max(evidence.since, first);

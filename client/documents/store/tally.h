@@ -87,6 +87,10 @@ class Tally {
     bool relapsed = false;    // it has failed a check after it applied the staged version
     std::int64_t staged = 0;  // the revision since which it has the staged version, or 0
     Instant seen = {};        // when its first report was seen
+    // The workers of its instance that it has overlapped with one after the other, and since when
+    // they have run the staged version.
+    int predecessors = 0;
+    Instant predecessors_applied = kNever;
   };
   // The properties of a process that determine which parts it can try.
   struct Kind {
@@ -112,6 +116,8 @@ class Tally {
   void Delete(const std::string& key, Instant now);
   // Adds a running process to the counts, or removes it with -1.
   void Count(const Entry& entry, int change);
+  // Passes the bake time of a recycled worker on to the other workers of its instance.
+  void PassOnBakeTime(const Entry& worker);
   // Updates the life of the instance after a report of one of its processes.
   void UpdateLife(const Entry& entry, const KeyValue& pair, Instant now);
   // Returns those with the labels that the stage requires.

@@ -211,6 +211,18 @@ TEST_P(RolloutDeploymentTest, RecycledWorkersDoNotDelayIt) {
   EXPECT_EQ(Outcome(), "");
 }
 
+TEST_P(RolloutDeploymentTest, OverlappingWorkersOfOneNameBakeItTogether) {
+  Begin({.machines = 1});
+  for (int worker = 0; worker < 5; ++worker) {
+    EXPECT_TRUE(worker > 3 || !conducting_->done()) << "after " << worker << " workers";
+    Run(Seconds(14));
+    Replace(0, Order::kSurge, Seconds(2));
+    if (conducting_->done()) break;
+  }
+  ASSERT_EQ(conducting_->done(), !GetParam());
+  EXPECT_EQ(Outcome(), "");
+}
+
 TEST_P(RolloutDeploymentTest, ALongLivedInstanceBakesItAmongShortLivedOnes) {
   RecycleAllButOne();
   EXPECT_EQ(Outcome(), "");
