@@ -13,6 +13,10 @@
 
 namespace conclave::config {
 
+// Starts the ID of each version that `config apply` publishes. It is a part of the ID, because
+// rollout controllers of earlier releases drop unknown fields.
+inline constexpr char kFolderIdPrefix[] = "apply-";
+
 // The stage record: what ConfigStage shows of it, and the rest.
 struct Stage : ConfigStage {
   std::string user = {};  // that published the version

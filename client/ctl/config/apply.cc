@@ -17,7 +17,6 @@
 #include "client/ctl/config/stored.h"
 #include "client/ctl/terminal_text.h"
 #include "client/documents/keys.h"
-#include "client/documents/store/draft.h"
 
 namespace conclave::ctl {
 namespace {
@@ -67,6 +66,13 @@ void ReportMerges(const FolderDecision& decision) {
           "(`conclavectl config get NAME` prints the text). To let one file win, run "
           "`conclavectl config publish NAME=FILE`. To let all files win, add --overwrite.",
       "`conclavectl config history NAME` shows the reasons.");
+}
+
+// A fix keeps the rest of the commit whose rollout has failed, and new stages try that again. But
+// they would not notice what has made a person abandon it.
+bool MayRetryInPart(const LoggedVersion& abandoned, bool in_stages) {
+  return in_stages && !abandoned.abandoned.starts_with("rolled back") &&
+         !abandoned.abandoned.starts_with("emergency change");
 }
 
 // Returns the running rollouts that a repeated job follows.
@@ -205,7 +211,8 @@ class ConfigApply : public ChangingCommand {
     FolderSource source = SourceOfFolder(folder, /*warn=*/commit_time_ == 0);
     if (commit_time_ != 0) source.commit.time = commit_time_;
     FolderDecision decision(tool.client(), plan, files, source, merge_);
-    const bool outdated = CheckCommit(folder, source.commit, decision);
+    if (decision.is_torn()) return false;
+    const bool outdated = CheckCommit(folder, source, decision);
     ReportMerges(decision);
     Validate(tool, decision.deferred(), plan);
     ConfigUpdate update = decision.update();
@@ -215,9 +222,9 @@ class ConfigApply : public ChangingCommand {
     if (!WantsJson(tool)) ShowDiffs(tool, changes, update, plan);
     KeepOnlyChanges(changes, update);
     WarnOfFormatChanges(tool, update);
-    CheckRegressions(tool, changes, decision);
     StagePlan staged;
     if (stages_.staged()) staged = PlanStages(tool, stages_, changes, plan.stored(), update);
+    CheckRegressions(tool, changes, decision, staged);
     const bool repeated = stages_.staged() && changes.empty() && decision.blocked().empty();
     if (repeated) staged.rollouts = RolloutsToFollow(tool, decision, plan);
     if (repeated && staged.rollouts.empty()) {
@@ -241,6 +248,11 @@ class ConfigApply : public ChangingCommand {
       }
     } else {
       failures = PublishAll(tool, update, plan, decision, staged, results);
+      if (results.empty() && staged.rollouts.empty() && !failures.empty() &&
+          decision.OtherJobHasWritten())
+        return false;
+      std::ranges::move(FollowRollouts(tool, stages_, staged.rollouts, results),
+                        std::back_inserter(failures));
     }
     AddUntouched(decision, plan, results);
     if (WantsJson(tool)) {
@@ -253,21 +265,35 @@ class ConfigApply : public ChangingCommand {
   }
 
   // Returns true if a newer commit has been applied. Fails if this one would change the store.
-  bool CheckCommit(const std::string& folder, const FolderCommit& own,
+  bool CheckCommit(const std::string& folder, const FolderSource& own,
                    const FolderDecision& decision) const {
-    const auto newer = std::ranges::find_if(decision.applied_commits(), [&](const auto& other) {
-      return IsOlderCommit(folder, own, other);
-    });
-    if (merge_.overwrite || newer == decision.applied_commits().end()) return false;
-    const std::string text = fmt::format("{} is at {}, but the newer {} has been applied", folder,
-                                         TextOf(own), TextOf(*newer));
-    if (dry_run_ || !decision.wants_changes()) {
-      Warn(text);
-      return true;
+    if (merge_.overwrite) return false;
+    for (const FolderSource& other : decision.earlier_sources()) {
+      const CommitOrder order = OrderOfCommit(folder, own.commit, other.commit);
+      // The times of an unrelated repository say nothing.
+      const bool related = order == CommitOrder::kAncestor || own.folder == other.folder ||
+                           own.repository == other.repository;
+      if (order == CommitOrder::kNotOlder || !related) continue;
+      if (order == CommitOrder::kSameTime) {
+        if (!decision.wants_changes()) continue;
+        Warn(fmt::format("cannot tell whether the applied {} is newer; fetch more history",
+                         TextOf(other.commit)));
+        continue;
+      }
+      const std::string text = fmt::format("{} is at {}, but the newer {} has been applied", folder,
+                                           TextOf(own.commit), TextOf(other.commit));
+      if (dry_run_ || !decision.wants_changes()) {
+        Warn(text);
+        return true;
+      }
+      throw Failure(kError,
+                    Visible(text) +
+                        "; nothing is published. To go back, commit a revert, or add --overwrite" +
+                        (order == CommitOrder::kAncestor
+                             ? ""
+                             : ". If a commit has a wrong time, fetch the history between them"));
     }
-    throw Failure(
-        kError,
-        Visible(text) + "; nothing is published. To go back, commit a revert, or add --overwrite");
+    return false;
   }
 
   // Returns the results of the configurations that change, and takes note of all versions.
@@ -330,7 +356,7 @@ class ConfigApply : public ChangingCommand {
 
   // A changed file may still have a value that the store has dropped on purpose.
   void CheckRegressions(Tool& tool, const std::vector<ConfigResult>& changes,
-                        const FolderDecision& decision) const {
+                        const FolderDecision& decision, const StagePlan& staged) const {
     using enum Regression::Kind;
     std::string errors;
     for (const ConfigResult& result : changes) {
@@ -338,13 +364,19 @@ class ConfigApply : public ChangingCommand {
       if (!regressions.ok()) FailConfig(regressions.status());
       // Once the files have followed a rollback or an emergency change, a commit may undo it.
       const std::int64_t agreed = decision.AgreedVersion(result.name);
+      const bool in_stages =
+          std::ranges::count(staged.rollouts, result.name, &FolderRollout::name) != 0;
       for (const auto& [kind, version, message] : *regressions) {
-        const bool withdrawn = kind == kAbandoned || (kind == kRolledBack && version >= agreed);
+        const bool withdrawn =
+            kind == kAbandoned || (kind == kRolledBack && version.number >= agreed) ||
+            (kind == kPartlyAbandoned &&
+             decision.merged().at(result.name).amended.contains(version.number) &&
+             !MayRetryInPart(version, in_stages));
         if (merge_.overwrite) {
           Warn(message);
         } else if (withdrawn && !merge_.allow_abandoned) {
           errors += message + "; correct the folder, or add --allow-abandoned\n";
-        } else if (kind == kEmergency && version > agreed && !merge_.allow_undo_emergency) {
+        } else if (kind == kEmergency && version.number > agreed && !merge_.allow_undo_emergency) {
           errors +=
               message + "; make that change in the folder too, or add --allow-undo-emergency\n";
         } else {
@@ -364,55 +396,53 @@ class ConfigApply : public ChangingCommand {
     for (const FolderRollout& rollout : staged.rollouts) {
       Print(fmt::format("{}: rolled out in stages{}\n", Visible(rollout.name),
                         rollout.final_schema ? ", with an interim schema until the end" : ""));
+      for (const std::string& layer : rollout.unread_layers) {
+        Print(
+            fmt::format("{}: published untried at the end of that rollout, because no running "
+                        "instance uses it\n",
+                        Visible(layer)));
+      }
     }
   }
 
-  // Publishes the update, and then starts and follows the rollouts. Returns their failures.
+  // Publishes the update, and then starts the rollouts. Returns the failures, and removes the
+  // rollouts that have not started.
   std::vector<Failure> PublishAll(Tool& tool, const ConfigUpdate& update, const FolderPlan& plan,
                                   FolderDecision& decision, StagePlan& staged,
                                   nlohmann::json& results) const {
     std::set<std::string> unfinished;
     for (const FolderRollout& rollout : staged.rollouts) unfinished.insert(rollout.name);
-    std::map<std::string, std::int64_t> published;
     std::vector<Failure> failures;
     for (const ConfigUpdate& batch :
          split_ ? SplitUpdate(update, plan.stored()) : std::vector{update}) {
       if (batch.texts.empty() && batch.schemas.empty()) continue;
       try {
         for (const ConfigResult& result : decision.Publish(batch, unfinished)) {
-          if (result.changed) published[result.name] = result.version;
           results.push_back(JsonOfResult(result));
           if (staged.at_once.contains(result.name)) {
             results.back()["at_once"] = staged.at_once.at(result.name);
           }
-          if (!WantsJson(tool) && (result.changed || !unfinished.contains(result.name)))
-            Report(tool, result);
+          if (!WantsJson(tool) && !unfinished.contains(result.name)) Report(tool, result);
         }
       } catch (const Failure& failure) {
-        if (results.empty()) throw;
-        Warn(fmt::format("only {} configurations are published; run the command again for the rest",
-                         results.size()));
+        if (!results.empty()) {
+          Warn(fmt::format(
+              "only {} configurations are published; run the command again for the rest",
+              results.size()));
+        }
+        staged.rollouts.clear();
         return {failure};
       }
     }
-    std::vector<FolderRollout> started;
     for (FolderRollout& rollout : staged.rollouts) {
+      if (rollout.version != 0) continue;
       try {
-        if (published.contains(rollout.name)) {
-          const config::Reading stored = ReadStored(tool.client(), rollout.name);
-          if (VersionInForce(stored) != published[rollout.name])
-            FailConfig(config::Conflict(stored));
-          rollout.update.based_on[rollout.name] = LastChange(stored);
-        }
-        if (rollout.version == 0)
-          rollout.version = decision.Publish(rollout.update).front().version;
-        started.push_back(rollout);
+        rollout.version = decision.Publish(rollout.update).front().version;
       } catch (const Failure& failure) {
         failures.push_back(failure);
       }
     }
-    std::ranges::move(FollowRollouts(tool, stages_, started, results),
-                      std::back_inserter(failures));
+    std::erase_if(staged.rollouts, [](const FolderRollout& each) { return each.version == 0; });
     return failures;
   }
 

@@ -20,7 +20,9 @@ constexpr std::size_t kRecordsPerWrite = 50;
 class FolderBackend final : public config::CoreBackend {
  public:
   using CoreBackend::CoreBackend;
-  std::string NewUpdateId() override { return kFolderIdPrefix + CoreBackend::NewUpdateId(); }
+  std::string NewUpdateId() override {
+    return config::kFolderIdPrefix + CoreBackend::NewUpdateId();
+  }
 };
 
 Co<absl::StatusOr<std::vector<ConfigResult>>> PublishFolder(FolderBackend backend,
@@ -56,14 +58,20 @@ FolderDecision::FolderDecision(const Client& client, FolderPlan& plan, const Con
     texts[name][document] = text;
     names.insert(name);
   }
+  for (const std::string& name : names) plan.Stored(name);
   records_ = ReadAppliedRecords(client, names);
   for (const std::string& name : names) {
     const StoredRecord& applied = records_.at(name);
     if (applied.denied) WarnOfPermission(name);
+    if (applied.pair && applied.pair->mod_revision > plan.Stored(name).revision) is_torn_ = true;
     for (const AppliedFolder& folder : applied.record.folders) {
-      const FolderCommit& commit = folder.source.commit;
-      if (IsSameFolder(folder.source, source) && !std::ranges::count(applied_commits_, commit)) {
-        applied_commits_.push_back(commit);
+      // The folder or the repository may have been renamed.
+      const bool competes = IsSameFolder(folder.source, source) ||
+                            std::ranges::any_of(texts[name], [&](const auto& text) {
+                              return folder.hashes.contains(text.first);
+                            });
+      if (competes && std::ranges::count(earlier_sources_, folder.source) == 0) {
+        earlier_sources_.push_back(folder.source);
       }
     }
     const auto read_log = [&] {
@@ -110,7 +118,7 @@ void FolderDecision::DecideRollout(const MergeInput& input, const config::Stage&
                                    Merged& merged) {
   const std::string& name = input.stored.name;
   const ConfigTexts in_force = config::TextsOf(input.stored);
-  const bool from_apply = stage.id.starts_with(kFolderIdPrefix);
+  const bool from_apply = stage.id.starts_with(config::kFolderIdPrefix);
   // The rollout may also be that of another folder, for texts that this one does not have.
   const bool has_staged_texts =
       merged.texts == stage.version.documents && merged.differs_from_force;
@@ -119,7 +127,7 @@ void FolderDecision::DecideRollout(const MergeInput& input, const config::Stage&
     abandoning_.insert(name);
   } else if (has_staged_texts && merged.conflicts.empty()) {
     running_.push_back({.name = name, .version = stage.version.number});
-    if (merged.takes_schema) running_.back().final_schema = input.schema;
+    if (merged.takes_schema) running_.back().final_schema = merged.schema;
     // If that rollout fails, its texts must not count as applied.
     if (!from_apply) merged.record = input.applied.record;
   } else if (merged.takes_a_file && from_apply && merged.texts == in_force) {
@@ -141,17 +149,23 @@ void FolderDecision::DecideSchema(const MergeInput& input, const std::vector<Con
   const std::string& name = input.stored.name;
   const bool has_other_texts = versions.size() > 1 || !merged.kept.empty();
   const bool waits = has_other_texts && !std::ranges::all_of(versions, [&](const auto& texts) {
-                       return SchemaAccepts(input.schema, name, texts, FormatOf(input.stored));
+                       return SchemaAccepts(merged.schema, name, texts, FormatOf(input.stored));
                      });
   if (!waits) {
     wants_changes_ = true;
-    update_.schemas[name] = input.schema;
+    update_.schemas[name] = merged.schema;
     update_.based_on_schemas[name] = SchemaOf(input.stored);
     return;
   }
   merged.record.schema = input.applied.record.schema;
   merged.notices.push_back(name + ": its schema file waits until the store's texts match it");
-  deferred_.schemas[name] = input.schema;
+  // A text that is published meanwhile may have secrets that only the schema file marks.
+  const absl::StatusOr<std::string> interim = InterimSchema(SchemaOf(input.stored), merged.schema);
+  if (merged.takes_a_file && versions.size() == 1 && interim.ok()) {
+    update_.schemas[name] = *interim;
+    update_.based_on_schemas[name] = SchemaOf(input.stored);
+  }
+  deferred_.schemas[name] = merged.schema;
   for (const auto& [document, text] : config::TextsOf(input.stored)) {
     if (!merged.texts.contains(document)) deferred_.texts[document] = std::nullopt;
   }
@@ -169,6 +183,16 @@ void FolderDecision::SetVersion(const std::string& name, std::int64_t version) {
   }
 }
 
+bool FolderDecision::OtherJobHasWritten() const {
+  std::set<std::string> names;
+  for (const auto& [name, stored] : records_) names.insert(name);
+  return std::ranges::any_of(ReadAppliedRecords(client_, names), [&](const auto& now) {
+    const AppliedRecord& record = now.second.record;
+    const bool is_own = written_.contains(now.first) && record == merged_.at(now.first).record;
+    return !is_own && record != records_.at(now.first).record;
+  });
+}
+
 bool FolderDecision::NeedsRecord(const std::string& name) const {
   const StoredRecord& stored = records_.at(name);
   return !stored.denied && !blocked_.contains(name) && merged_.at(name).record != stored.record;
@@ -179,6 +203,7 @@ bool FolderDecision::RecordUnchangedOnes(const std::set<std::string>& changing) 
   for (const auto& [name, merged] : merged_) {
     if (!changing.contains(name) && NeedsRecord(name)) names.push_back(name);
   }
+  written_.insert(names.begin(), names.end());
   for (std::size_t first = 0; first < names.size(); first += kRecordsPerWrite) {
     Txn txn;
     for (std::size_t i = first; i < std::min(names.size(), first + kRecordsPerWrite); ++i) {

@@ -27,8 +27,10 @@ class FolderDecision {
   const ConfigUpdate& deferred() const { return deferred_; }
   // Returns true if the folder has a change for the store, whether it can be made or not.
   bool wants_changes() const { return wants_changes_; }
-  // Returns the commits of this folder that the records name.
-  const std::vector<FolderCommit>& applied_commits() const { return applied_commits_; }
+  // Returns true if another job has written a record between the reads, so the decision is void.
+  bool is_torn() const { return is_torn_; }
+  // Returns the sources of the last applies of this folder, or of its texts.
+  const std::vector<FolderSource>& earlier_sources() const { return earlier_sources_; }
   // Returns the running rollouts that have the folder's texts.
   const std::vector<FolderRollout>& running() const { return running_; }
   // Returns the configurations whose rollouts an emergency change abandons.
@@ -46,6 +48,8 @@ class FolderDecision {
   // Writes the records of the configurations that are not among `changing`. Returns false if
   // another job has written one of them in the meantime.
   bool RecordUnchangedOnes(const std::set<std::string>& changing);
+  // Reads the records again, and returns true if another job has changed one.
+  bool OtherJobHasWritten() const;
   // Commits an update with the records of its configurations, except those in `unfinished`.
   std::vector<ConfigResult> Publish(const ConfigUpdate& update,
                                     const std::set<std::string>& unfinished = {});
@@ -66,7 +70,9 @@ class FolderDecision {
   ConfigUpdate deferred_;
   bool wants_changes_ = false;
   bool warned_ = false;
-  std::vector<FolderCommit> applied_commits_;
+  bool is_torn_ = false;
+  std::vector<FolderSource> earlier_sources_;
+  std::set<std::string> written_;  // by RecordUnchangedOnes
   std::vector<FolderRollout> running_;
   std::set<std::string> abandoning_;
   std::set<std::string> with_document_;

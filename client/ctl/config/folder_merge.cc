@@ -20,14 +20,14 @@ MaybeText TextIn(const ConfigTexts& texts, const std::string& document) {
   return found == texts.end() ? MaybeText() : found->second;
 }
 
-bool IsFromFolder(const std::string& id) { return id.starts_with(kFolderIdPrefix); }
+bool IsFromFolder(const std::string& id) { return id.starts_with(config::kFolderIdPrefix); }
 
 // What the last apply left of one text.
 struct MergeBase {
   MaybeText file = {};       // the text of its file
   MaybeText stored = {};     // the same, unless the rollout of that text was abandoned
   std::int64_t version = 0;  // the last one that had the file's text
-  bool is_guess = false;     // there is no record, and the file has an earlier version's text
+  bool is_guess = false;     // there is no record, so this is the version closest to the file
   bool is_abandoned() const { return file != stored; }
 };
 
@@ -52,7 +52,11 @@ class FolderMerge {
     std::map<std::string, MaybeText> files = input_.files;
     AddRemovedLayers(files);
     for (const auto& [document, file] : files) MergeText(document, file);
-    if (input_.manages_schema) MergeSchema();
+    if (input_.manages_schema) {
+      MergeSchema();
+    } else if (has_document()) {
+      RelaxRemovedSchema();
+    }
     if (!merged_.texts.empty() && !merged_.texts.contains(name_) && files.contains(name_) &&
         merged_.conflicts.empty()) {
       merged_.conflicts.push_back(fmt::format("{} would lose its document, but keep the layer {}",
@@ -99,14 +103,13 @@ class FolderMerge {
     if (file == stored || input_.flags.overwrite) return Take(document, file);
     const std::optional<std::string> hash = BaseHash(document);
     if (hash == HashOfText(stored)) return Take(document, file);
-    std::optional<MergeBase> base = FindBase(document, hash.value_or(HashOfText(file)));
-    if (!hash.has_value()) {
-      if (!base.has_value() || !file.has_value()) return Take(document, file);
-      base->is_guess = true;
-    }
+    if (!hash.has_value() && !file.has_value()) return Take(document, file);
+    const Fingerprints file_values = ValuesOf(document, file);
+    const std::optional<MergeBase> base =
+        hash.has_value() ? FindBase(document, *hash) : GuessBase(document, file_values);
+    if (!hash.has_value() && !base.has_value()) return Take(document, file);
     // Without the base's text, any difference may be a change in the store.
     const MergeBase known = base.value_or(MergeBase{.file = file, .stored = file});
-    const Fingerprints file_values = ValuesOf(document, file);
     const bool file_changed =
         (base.has_value() ? !Changes(ValuesOf(document, base->file), file_values).empty()
                           : hash != HashOfText(file)) ||
@@ -115,11 +118,12 @@ class FolderMerge {
         Changes(ValuesOf(document, known.stored), ValuesOf(document, stored));
     std::erase_if(lost, [&](const auto& each) { return file_values.At(each.place) == each.to; });
     const bool undoes = DropAllowed(document, known, file_values, lost) > 0;
+    if (known.is_abandoned()) merged_.amended.insert(known.version);
     if (lost.empty() && (file_changed || undoes || known.is_guess)) return Take(document, file);
     const std::string change = DescribeChange(document, file, known.version, lost);
     if (known.is_guess) {
       merged_.conflicts.push_back(fmt::format(
-          "{} has no record of the last apply, and its file has the text of version {}, but {}",
+          "{} has no record of the last apply, and its file is closest to version {}, but {}",
           document, known.version, change));
     } else if (file_changed) {
       merged_.conflicts.push_back(fmt::format("{}: its file is {}, but {} since the last apply",
@@ -147,6 +151,7 @@ class FolderMerge {
     if (stored == input_.schema || input_.flags.overwrite || !base.has_value() ||
         base == HashOfText(stored) || IsInterimSchema(stored)) {
       merged_.takes_schema = stored != input_.schema;
+      merged_.schema = input_.schema;
       if (stored || input_.schema || record_.schema)
         merged_.record.schema = HashOfText(input_.schema);
     } else if (base == HashOfText(input_.schema)) {
@@ -155,6 +160,24 @@ class FolderMerge {
     } else {
       merged_.conflicts.push_back(name_ + ": its schema has changed in the folder and the store");
     }
+  }
+
+  // The revert of a commit may remove a schema file along with the keys that it requires. Deleting
+  // the schema would show the secrets in the history, so only --prune does that.
+  void RelaxRemovedSchema() {
+    const MaybeText stored = config::SchemaOf(input_.stored);
+    const AppliedFolder* const owner = record_.OwnerOf(name_);
+    if (!merged_.takes_a_file || owner == nullptr || !IsOwn(*owner) ||
+        record_.schema != HashOfText(stored) ||
+        SchemaAccepts(stored, name_, merged_.texts, format_)) {
+      return;
+    }
+    const absl::StatusOr<std::string> relaxed = InterimSchema(std::nullopt, stored);
+    if (!relaxed.ok()) return;
+    merged_.takes_schema = true;
+    merged_.schema = *relaxed;
+    merged_.notices.push_back(name_ +
+                              ": its schema file is gone, so the schema now only masks secrets");
   }
 
   void Take(const std::string& document, const MaybeText& file) {
@@ -206,6 +229,21 @@ class FolderMerge {
       return MergeBase{text, abandoned ? TextBefore(version, document) : text, version.number};
     }
     return hash.empty() ? std::optional(MergeBase{}) : std::nullopt;
+  }
+
+  // Returns the version that differs least from the file, and the newest of several.
+  std::optional<MergeBase> GuessBase(const std::string& document, const Fingerprints& file) {
+    std::optional<MergeBase> closest;
+    std::size_t least = 0;
+    for (const LoggedVersion& version : Log()) {
+      if (!version.abandoned.empty()) continue;
+      const MaybeText text = TextIn(version.documents, document);
+      const std::size_t differences = Changes(ValuesOf(document, text), file).size();
+      if (closest.has_value() && differences >= least) continue;
+      closest = MergeBase{text, text, version.number, /*is_guess=*/true};
+      least = differences;
+    }
+    return closest;
   }
 
   // Removes the changes that a flag allows the file to undo, and returns their number.

@@ -22,10 +22,6 @@
 
 namespace conclave::ctl {
 
-// Starts the ID of each version that `config apply` publishes. It is a part of the ID, because
-// rollout controllers of earlier releases drop unknown fields.
-inline constexpr char kFolderIdPrefix[] = "apply-";
-
 // The flags with which files win over a decision in the store.
 struct MergeFlags {
   bool overwrite = false;
@@ -50,9 +46,12 @@ struct Merged {
   ConfigTexts texts = {};
   bool takes_a_file = false;        // some text differs from that of the store or that rollout
   bool differs_from_force = false;  // some text that the folder supplies is not in force
+  // The abandoned versions whose files have changed again, without a revert in between.
+  std::set<std::int64_t> amended = {};
   bool takes_schema = false;
-  std::set<std::string> kept = {};  // texts that differ from their files, and stay
-  AppliedRecord record = {};        // holds once the texts and the schema are published
+  std::optional<std::string> schema = {};  // if it does
+  std::set<std::string> kept = {};         // texts that differ from their files, and stay
+  AppliedRecord record = {};               // holds once the texts and the schema are published
   // These are messages. They name keys and versions, but no values.
   std::vector<std::string> notices = {};
   std::vector<std::string> conflicts = {};

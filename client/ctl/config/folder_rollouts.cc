@@ -60,17 +60,6 @@ std::string ReasonAgainstStages(const ConfigResult& change, const ChangeReaders&
                              : "no running instance reads it";
 }
 
-// Returns the texts in force after the texts that `update` has for the configuration.
-ConfigTexts TextsAfterUpdate(const ConfigResult& change, const ConfigUpdate& update) {
-  ConfigTexts texts = change.before;
-  for (const auto& [document, text] : update.texts) {
-    if (config::SplitLayer(document).name != change.name) continue;
-    texts.erase(document);
-    if (text.has_value()) texts[document] = *text;
-  }
-  return texts;
-}
-
 // Readers validate the old and the new version with one schema, so it must accept both.
 void PlanSchema(const ConfigResult& change, const config::Reading& stored, FolderRollout& rollout,
                 ConfigUpdate& update) {
@@ -147,26 +136,12 @@ StagePlan PlanStages(Tool& tool, const StageFlags& stages, const std::vector<Con
     PlanSchema(change, stored.at(name), rollout, update);
     for (auto text = update.texts.lower_bound(name);
          text != update.texts.end() && text->first.starts_with(name);) {
-      const bool moves = config::SplitLayer(text->first).name == name &&
-                         !readers.unread_layers.contains(text->first);
+      const bool moves = config::SplitLayer(text->first).name == name;
       if (moves) rollout.update.texts.insert(*text);
       text = moves ? update.texts.erase(text) : std::next(text);
     }
-    // A layer that is valid only with the new document has to go with it, and stays untried.
-    const std::optional<std::string> schema =
-        change.schema_changed ? update.schemas.at(name) : SchemaOf(stored.at(name));
-    const bool separable =
-        SchemaAccepts(schema, name, TextsAfterUpdate(change, update), change.format);
-    for (const std::string& layer : readers.unread_layers) {
-      if (separable) {
-        plan.at_once[layer] = "no running instance uses this layer";
-      } else {
-        Warn(layer + " needs the new document and has no reader, so --force applies to " + name);
-        rollout.update.texts.insert(update.texts.extract(layer));
-        rollout.update.force = true;
-      }
-    }
-    stages.AddStages(tool, rollout.update);
+    rollout.unread_layers = readers.unread_layers;
+    stages.AddStages(tool, rollout.update, config::kFolderIdPrefix);
     if (const absl::Status valid = config::CheckUpdate(rollout.update); !valid.ok()) {
       FailConfig(valid);
     }

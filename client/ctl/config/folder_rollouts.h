@@ -4,6 +4,7 @@
 
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -15,18 +16,19 @@ namespace conclave::ctl {
 
 struct FolderRollout {
   std::string name = {};
-  ConfigUpdate update = {};  // empty if the rollout is running already
-  std::int64_t version = 0;  // known once it has started
+  ConfigUpdate update = {};                  // empty if the rollout is running already
+  std::int64_t version = 0;                  // known once it has started
+  std::set<std::string> unread_layers = {};  // they come into force with the rest, but untried
   // Replaces the interim schema after the rollout has completed.
   std::optional<std::string> final_schema = {};
 };
 
 struct StagePlan {
   std::vector<FolderRollout> rollouts = {};
-  std::map<std::string, std::string> at_once = {};  // the reason, by document or layer
+  std::map<std::string, std::string> at_once = {};  // the reason, by name
 };
 
-// Moves the texts that readers can try out of `update`, and leaves what must be published first.
+// Moves the configurations that readers can try out of `update`, and leaves what must be published first.
 // `changes` are the results of its dry run.
 StagePlan PlanStages(Tool& tool, const StageFlags& stages, const std::vector<ConfigResult>& changes,
                      const std::map<std::string, config::Reading>& stored, ConfigUpdate& update);

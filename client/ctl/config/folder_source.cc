@@ -72,7 +72,11 @@ std::string RepositoryName(std::string url) {
   for (const std::string_view end : {"/", ".git", "/"}) {
     if (url.ends_with(end)) url.resize(url.size() - end.size());
   }
-  return absl::AsciiStrToLower(url.substr(url.find_last_of("/:") + 1));
+  const std::size_t scheme = url.find("://");
+  const std::size_t path = scheme != std::string::npos ? url.find('/', scheme + 3) : url.find(':');
+  if (path != std::string::npos) url.erase(0, path + 1);
+  if (path == std::string::npos && scheme != std::string::npos) return "";
+  return absl::AsciiStrToLower(url.starts_with('/') ? url.substr(1) : url);
 }
 
 bool IsInRepository(std::filesystem::path folder) {
@@ -95,10 +99,7 @@ FolderSource SourceOfFolder(const std::string& path, bool warn) {
                     "commit can undo a newer one; repair that, or pass --commit-time",
                     path));
   }
-  // The commit says nothing about a folder that it does not contain.
-  if (!prefix.has_value() || !AskGit(path, {"cat-file", "-e", "HEAD:" + *prefix})) {
-    return {.folder = folder.filename().string()};
-  }
+  if (!prefix.has_value()) return {.folder = folder.filename().string()};
   return {.repository = RepositoryName(AskGit(path, {"config", "remote.origin.url"}).value_or("")),
           .folder = prefix->empty() ? "." : prefix->substr(0, prefix->size() - 1),
           .commit = HeadCommit(path)};
@@ -109,7 +110,8 @@ bool IsSameFolder(const FolderSource& a, const FolderSource& b) {
          (a.repository == b.repository || a.repository.empty() || b.repository.empty());
 }
 
-bool IsOlderCommit(const std::string& path, const FolderCommit& own, const FolderCommit& other) {
+CommitOrder OrderOfCommit(const std::string& path, const FolderCommit& own,
+                          const FolderCommit& other) {
   // `other` comes from the store, and must not become an option of git.
   const bool comparable =
       !own.id.empty() && !other.id.empty() && std::ranges::all_of(other.id, absl::ascii_isxdigit);
@@ -118,10 +120,12 @@ bool IsOlderCommit(const std::string& path, const FolderCommit& own, const Folde
       return first.id == second.parent ||
              AskGit(path, {"merge-base", "--is-ancestor", first.id, second.id}).has_value();
     };
-    if (own.id == other.id || is_ancestor(other, own)) return false;
-    if (is_ancestor(own, other)) return true;
+    if (own.id == other.id || is_ancestor(other, own)) return CommitOrder::kNotOlder;
+    if (is_ancestor(own, other)) return CommitOrder::kAncestor;
   }
-  return own.time != 0 && own.time < other.time;
+  if (comparable && own.time == other.time) return CommitOrder::kSameTime;
+  return own.time != 0 && own.time < other.time ? CommitOrder::kEarlierTime
+                                                : CommitOrder::kNotOlder;
 }
 
 std::string TextOf(const FolderCommit& commit) {

@@ -18,7 +18,7 @@ struct FolderCommit {
 };
 
 struct FolderSource {
-  std::string repository = {};  // the last part of the URL of `origin`; empty if it is unknown
+  std::string repository = {};  // the path in the URL of `origin`; empty if it is unknown
   std::string folder = {};      // the path within the repository, or else the folder's own name
   FolderCommit commit = {};
 
@@ -32,9 +32,17 @@ FolderSource SourceOfFolder(const std::string& path, bool warn);
 // Returns true if both may be checkouts of one folder.
 bool IsSameFolder(const FolderSource& a, const FolderSource& b);
 
-// Returns true if `own`, the commit of the folder at `path`, is older than `other`. Ancestry
-// decides as far as the clone knows it, and otherwise the times do.
-bool IsOlderCommit(const std::string& path, const FolderCommit& own, const FolderCommit& other);
+enum class CommitOrder {
+  kNotOlder,
+  kAncestor,
+  // The clone does not have the history between the two commits.
+  kEarlierTime,
+  kSameTime,
+};
+
+// Compares `own`, the commit of the folder at `path`, with another one.
+CommitOrder OrderOfCommit(const std::string& path, const FolderCommit& own,
+                          const FolderCommit& other);
 
 // Returns "commit 1a2b3c4d (2027-01-05T10:00:00Z)".
 std::string TextOf(const FolderCommit& commit);

@@ -3,6 +3,7 @@
 #include <map>
 #include <utility>
 
+#include "absl/strings/match.h"
 #include "client/ctl/config/applied_record.h"
 #include "client/documents/check/candidate.h"
 #include "client/documents/json_text.h"
@@ -14,15 +15,20 @@ namespace {
 constexpr char kInterimComment[] =
     "An interim schema. `config apply` replaces it once the texts match the schema file.";
 
+// One interim schema may contain another, so the names follow the content.
+std::string FileOfSchema(const std::optional<std::string>& schema) {
+  return HashOfText(schema.value_or("true")).substr(0, 12) + ".json";
+}
+
 }  // namespace
 
 absl::StatusOr<std::string> InterimSchema(const std::optional<std::string>& first,
                                           const std::optional<std::string>& second) {
+  if (IsInterimSchema(first) && absl::StrContains(*first, FileOfSchema(second))) return *first;
   nlohmann::json root{{"$comment", kInterimComment}};
   std::map<std::string, nlohmann::json> files;
   for (const std::optional<std::string>& schema : {first, second}) {
-    // The first may be an interim schema itself, so the names must not repeat.
-    const std::string file = HashOfText(schema.value_or("true")).substr(0, 12) + ".json";
+    const std::string file = FileOfSchema(schema);
     files[file] = nlohmann::json::parse(schema.value_or("true"), nullptr, false);
     root["anyOf"].push_back({{"$ref", file}});
   }

@@ -194,11 +194,11 @@ class RegressionSearch {
     const std::string where = pointers.empty() ? "" : " (" + config::ShortList(pointers) + ")";
     if (kind == Regression::Kind::kEmergency) {
       return {
-          kind, version.number,
+          kind, version,
           fmt::format("{} undoes the emergency change of version {}{}{}", document, version.number,
                       version.author.empty() ? "" : " by " + version.author, where)};
     }
-    return {kind, version.number,
+    return {kind, version,
             fmt::format("{} repeats {} change of version {}{}, {}", document,
                         kind == Regression::Kind::kPartlyAbandoned ? "a part of the" : "the",
                         version.number, where,

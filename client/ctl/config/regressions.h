@@ -29,8 +29,8 @@ struct Regression {
     kEmergency,        // it changes a value that an emergency change has set
   };
   Kind kind = Kind::kAbandoned;
-  std::int64_t version = 0;  // the abandoned, rolled-back or emergency version
-  std::string message = {};  // names keys and versions, but no values
+  LoggedVersion version = {};  // the abandoned, rolled-back or emergency one
+  std::string message = {};    // names keys and versions, but no values
 };
 
 // Returns the regressions of a result, which may come from a dry run. If the change is an

@@ -50,7 +50,7 @@ ConfigLabels RequiredLabels(const std::string& text) {
 }
 
 // Fails if no running instance could try a part of the change.
-void CheckReaders(Tool& tool, ConfigUpdate update) {
+void CheckReaders(Tool& tool, ConfigUpdate update, const std::string& id) {
   update.dry_run = true;
   const auto results = ConfigStore(tool.client()).Apply(update).Wait();
   // The publish itself reports the error.
@@ -68,8 +68,9 @@ void CheckReaders(Tool& tool, ConfigUpdate update) {
     Warn(fmt::format("the change affects no value of {}, only comments, layout or order",
                      result.name));
   }
-  const config::Evidence evidence =
-      tally.EvidenceFor(config::Stage{{.only = update.change.steps->only}});
+  config::Stage stage{{.only = update.change.steps->only}};
+  stage.id = id;
+  const config::Evidence evidence = tally.EvidenceFor(stage);
   if (evidence.missing.empty()) return;
   throw Failure(kError,
                 Visible(fmt::format("cannot roll out {}: {}; nothing is published", result.name,
@@ -115,11 +116,11 @@ void StageFlags::Check() const {
                 "With --stages 100, all instances that match --only get the version first.");
 }
 
-void StageFlags::AddStages(Tool& tool, ConfigUpdate& update) const {
+void StageFlags::AddStages(Tool& tool, ConfigUpdate& update, const std::string& id) const {
   if (!staged()) return;
   update.change.steps = Steps();
-  update.force = update.force || rollout_.force();
-  if (!update.force) CheckReaders(tool, update);
+  update.force = rollout_.force();
+  if (!update.force) CheckReaders(tool, update, id);
 }
 
 int StageFlags::Follow(Tool& tool, const ConfigResult& result) const {

@@ -248,6 +248,12 @@ ChangeParts Tally::PartsOf(const std::optional<LayerList>& layers, bool health_c
 
 ChangeParts Tally::PartsToTry(const Stage& stage) const {
   ChangeParts parts = reach_.all;
+  // A commit may also change layers that no instance has used so far. They go untried.
+  if (stage.id.starts_with(kFolderIdPrefix)) {
+    ChangeParts read = reach_.of_unknown_layers;
+    for (const auto& [layers, some] : reach_.by_layers) read.insert(some.begin(), some.end());
+    if (!read.empty()) parts = std::move(read);
+  }
   for (const Kind& kind : checked_) {
     if (!HasLabels({.name = "", .labels = kind.labels}, stage.only)) continue;
     parts.merge(PartsOf(kind.layers, kind.health_check));

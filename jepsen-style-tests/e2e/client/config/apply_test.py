@@ -132,9 +132,9 @@ class AbandonedTest(FolderTest):
         self.assertRegex(self.config("rollback", "app", status=1), "version 3 was abandoned already.* to version 1 by its number")
         self.assertEqual(self.config("get", "app", "/n"), "2\n")
         self.assertIn("app@eu is deleted", self.config("rollback", "app", "1"))
-        self.assertIn("has the text of version 2, but the rollback in version 4", self.refused())
+        self.assertIn("closest to version 2, but the rollback in version 4", self.refused())
         self.file("git/app.json", {"n": 2, "other": 1})
-        self.assertIn("version 2 (/n), which was rolled back", self.refused())
+        self.assertIn("the rollback in version 4", self.refused())
         self.assertIn("was abandoned", self.publish("app.json", {"n": 3}, "--dry-run"))
         self.assertIn("was abandoned", self.config("rollback", "app", "3"))
 
@@ -347,7 +347,7 @@ class StagesTest(FolderTest):
             self.file(f"git/{name}.json", {"n": 2})
         self.file("git/app@us.json", {"n": 3})
         plan = self.apply(*self.STAGES, "--dry-run")
-        for line in ("app: rolled out in stages", "app@us: published at once", "unread: published at once"):
+        for line in ("app: rolled out in stages", "app@us: published untried", "unread: published at once"):
             self.assertIn(line, plan)
         expected = {"app": "completed", "web": "completed", "unread": "no running instance reads it", "hidden": "the change affects no running instance"}
         self.assertEqual(self.outcomes(), expected)
@@ -366,6 +366,51 @@ class StagesTest(FolderTest):
         self.assertEqual(self.outcomes(), {"app": None, "web": "completed"})
         self.file("git/app.json", {"n": "fixed"})
         self.assertEqual(self.outcomes(), {"app": "completed"})
+
+    def test_the_rest_of_an_abandoned_commit_returns_only_in_stages_after_a_failure(self):
+        self.file("git/app.json", {"v": 1, "n": 1})
+        self.file("git/app@us.json", {"v": 1})
+        self.apply()
+        self.reader("app")
+        self.file("git/app.json", {"v": "bad", "n": 2})
+        self.file("git/app@us.json", {"v": 2})
+        self.apply(*self.STAGES, status=1)
+        self.assertEqual(self.config("get", "app", "/v", "--layers", "us"), "1\n")
+        self.file("git/app.json", {"v": 2, "n": 2})
+        self.file("git/app@us.json", {"v": 3})
+        self.assertIn("repeats a part", self.refused())
+        self.apply(*self.STAGES)
+        self.file("git/app.json", {"v": 3, "n": 3})
+        with self.tool.start("config", "apply", str(self.folder / "git"), "--stages", "100", "--bake", "1h") as job:
+            read_until(job, "% of version")
+            self.config("rollback", "app")
+            job.communicate(timeout=HANG_LIMIT_S)
+        self.file("git/app.json", {"v": 3, "n": 4})
+        self.assertIn("repeats a part", self.refused(*self.STAGES))
+        for value in ({"v": 2, "n": 2}, {"v": 3, "n": 2}):  # after a revert, the part is a new decision
+            self.file("git/app.json", value)
+            self.apply()
+        self.assertEqual(self.config("get", "app", "/v"), "3\n")
+
+    def test_a_waiting_schema_still_masks_the_secret_of_a_layer(self):
+        self.file("git/app.json", {"on": True})
+        self.apply()
+        self.config("set", "app", "/on", "false")
+        self.file("git/app.schema.json", {"properties": {"on": {"const": True}, "token": {"writeOnly": True}}})
+        self.file("git/app@eu.json", {"token": "hunter2"})
+        said = self.apply() + self.config("diff", "app", "2", "3", status=1)
+        self.assertIn("its schema file waits", said)
+        self.assertNotIn("hunter2", said)
+
+    def test_a_revert_may_remove_the_schema_file(self):
+        self.file("git/app.json", {"n": 1, "token": "hunter2"})
+        schema = self.file("git/app.schema.json", {"required": ["token"], "properties": {"n": {"type": "integer"}, "token": {"writeOnly": True}}})
+        self.apply()
+        os.remove(schema)
+        self.file("git/app.json", {"n": 2, "token": "hunter2"})
+        self.assertNotIn("schema", self.apply(*self.STAGES))
+        self.file("git/app.json", {"n": 1})
+        self.assertNotIn("hunter2", self.apply(*self.STAGES) + self.config("diff", "app", "1", "3", status=1))
 
     def test_labels_that_match_no_reader_publish_nothing(self):
         self.file("git/app.json", {"n": 1})

@@ -87,6 +87,16 @@ class StoreChangesTest(apply_test.FolderTest):
             self.tool.run(*change)
             self.assertIn("keeps the store's value", self.kept())
 
+    def test_the_first_run_after_an_upgrade_keeps_a_kill_switch(self):
+        for name in ("flags", "plain"):
+            self.publish(f"{name}.json", {"on": True, "n": 1})
+            self.publish(f"{name}.json", {"on": True, "n": 2})
+        self.file("git/plain.json", {"on": True, "n": 3})
+        self.assertNotIn("Warning", self.apply())
+        self.config("set", "flags", "/on", "false")
+        self.file("git/flags.json", {"on": True, "n": 3})
+        self.assertRegex(self.refused(), r"closest to version 2, but version 3 .*\(/on\)")
+
     def test_a_rollback_of_a_pruned_configuration_stays(self):
         os.rename(self.folder / "git/app.yaml", self.folder / "git/web.yaml")
         self.apply("--prune")
@@ -185,6 +195,39 @@ class CommitsTest(apply_test.FolderTest):
             self.config("apply", revert)
             older.communicate(timeout=HANG_LIMIT_S)
         self.assertEqual((older.returncode, self.listed()), (1, {"app": (1, [])}))
+
+    def test_an_older_job_that_finishes_first_does_not_stop_a_newer_one(self):
+        first, second, third = (self.commit(value) for value in ({}, {"n": 1}, json.dumps({"n": list(range(30_000))}, indent=1)))
+        self.config("apply", first)
+        with self.tool.start("config", "apply", third) as newer:
+            newer.stdout.readline()
+            self.config("apply", second)
+            newer.communicate(timeout=HANG_LIMIT_S)
+        self.assertEqual((newer.returncode, self.config("get", "app", "/n/2")), (0, "2\n"))
+
+    def test_an_older_job_is_recognized_in_a_renamed_or_generated_folder(self):
+        first, second = self.commit({"n": 1}), self.commit({"n": 2})
+        os.rename(second, second + "-generated")
+        git(second + "-generated", "remote", "set-url", "origin", "git@example.com:team/renamed.git")
+        self.config("apply", second + "-generated")
+        self.config("apply", first, status=1)
+
+    def test_repositories_are_told_apart_by_their_whole_path(self):
+        layers = self.folder / "layers"
+        self.publish("app.json", {})
+        git(self.folder, "init", "layers")
+        git(layers, "remote", "add", "origin", "none")
+        for layer, url, expected in (
+            ("eu", "git@example.com:eu/config.git", ["eu"]),
+            ("us", "git@example.com:us/config.git", ["eu", "us"]),
+            ("us2", "https://ci:token@example.com/us/config/", ["eu", "us2"]),
+        ):
+            git(layers, "remote", "set-url", "origin", url)
+            file = self.file(f"layers/app@{layer}.json", {})
+            self.config("apply", str(layers))
+            os.remove(file)
+            self.assertEqual(self.listed()["app"][1], expected)
+        self.assertNotIn("token", self.tool.run("get", "config.applied/app"))
 
     def test_another_checkout_removes_the_layer(self):
         layer = self.file("origin/settings/app@eu.json", {})
