@@ -383,6 +383,7 @@ WITH_IO_THREADS = """
     gateway serving ranges differential_random_users zookeeper_copies zookeeper_access zookeeper_store zookeeper_tools cluster_faults replicas
     chaos chaos_service chaos_machine chaos_saved_run crash_read_back released_managed backup_revisions zookeeper_leader_kills zookeeper_listener
     ctl_failover ctl_namespace ctl_reconnect ctl_undelete config_apply config_merge config_mistakes config_render_sources containment cluster_pytest
+    config_staleness config_python_forks config_python_exits
 
     lead_python lead_protocol lead_bindings lead_protocol_full lead_guide_full released_bindings released_bindings_old
     lead_rule lead_records lead_supervision lead_rule_full lead_records_full lead_servers
