@@ -28,8 +28,8 @@ struct StagePlan {
   std::map<std::string, std::string> at_once = {};  // the reason, by name
 };
 
-// Moves the configurations that readers can try out of `update`, and leaves what must be published first.
-// `changes` are the results of its dry run.
+// Moves the configurations that readers can try out of `update`, and leaves what must be
+// published first. `changes` are the results of its dry run.
 StagePlan PlanStages(Tool& tool, const StageFlags& stages, const std::vector<ConfigResult>& changes,
                      const std::map<std::string, config::Reading>& stored, ConfigUpdate& update);
 
