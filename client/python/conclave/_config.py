@@ -7,7 +7,7 @@ import sys
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
-from . import _exits, _servers, _sigterm
+from . import _exits, _servers
 from ._follower import Follower, Phase
 from ._program import connection_settings, find_program
 from ._reader import Command
@@ -107,7 +107,8 @@ class Config:
     @property
     def stale(self) -> Stale | None:
         """Since when and why the value may be older than the store's, or None if it is current."""
-        return self._current().stale
+        value = self._current()
+        return value.stale or self._follower.blocked_staleness()
 
     @property
     def trouble(self) -> str:
@@ -142,10 +143,10 @@ class Config:
                 follower.wait_until_current()
         return self._value
 
-    def _close(self, *, orderly: bool) -> None:
+    def _close(self, *, orderly: bool, exiting: bool = False) -> None:
         self._closed = True
         if self._follower.pid == os.getpid():
-            self._follower.close(orderly=orderly)
+            self._follower.close(orderly=orderly, exiting=exiting)
         if not self._value.stale:
             self._value.set_stale("the configuration is closed")
         _open_configs.discard(self)
@@ -166,11 +167,10 @@ def _leave_all() -> None:
     for each in list(_open_configs):
         # uWSGI's master still has its reader only if the service has failed to load.
         if each._follower.phase is not Phase.PARKED:
-            each._close(orderly=True)
+            each._close(orderly=True, exiting=True)
 
 
 def _after_fork() -> None:
-    _sigterm.abandon_inherited()
     for each in _open_configs:
         each._follower.after_fork()
     if _open_configs:

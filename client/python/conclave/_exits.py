@@ -1,19 +1,21 @@
 """Tells an orderly exit of the process from a crash.
 
 Servers and pools end their workers without leaving the service's `with` block, and Python gives the exit status to no hook.
-So this module wraps `sys.exit` and `os._exit`, whose effects stay the same.
+So this module wraps `sys.exit`, `exit`, `quit` and `os._exit`, whose effects stay the same.
 """
 
 from __future__ import annotations
 
 import atexit
+import builtins
 import os
 import signal
 import sys
 import threading
 import traceback
 from collections.abc import Callable
-from typing import NamedTuple, NoReturn
+from types import ModuleType
+from typing import NamedTuple
 
 from . import _servers
 
@@ -30,6 +32,26 @@ class _Request(NamedTuple):
 
 _requests: dict[int, _Request] = {}  # the latest, by process ID
 _installed: dict[str, object] = {}
+
+
+class _Wrapper:
+    """Takes the place of a built-in function. It is no Python function, which as the attribute of a class would get `self`."""
+
+    def __init__(self, module: ModuleType, name: str, observe: Callable[[object], None]) -> None:
+        self.__module__, self.__name__, self.__wrapped__ = module.__name__, name, getattr(module, name)
+        self._observe = observe
+
+    def __call__(self, *arguments: object, **keywords: object) -> None:
+        try:
+            self._observe(next(iter((*arguments, *keywords.values())), None))
+        finally:
+            self.__wrapped__(*arguments, **keywords)
+
+    def __repr__(self) -> str:
+        return repr(self.__wrapped__)
+
+    def __reduce__(self) -> str:
+        return self.__name__
 
 
 def _is_orderly(status: object) -> bool:
@@ -61,30 +83,27 @@ def install(leave: Callable[[], None]) -> None:
     token = object()
     if _installed.setdefault("by", token) is not token:
         return
-    first_pid, plain_exit, immediate_exit = os.getpid(), sys.exit, os._exit
+    first_pid = os.getpid()
 
-    def exit(status: object = None, /) -> NoReturn:  # noqa: A001 (it replaces sys.exit)
-        is_timeout = _servers.is_gunicorn_timeout(sys._getframe().f_back)
+    def before_exit(status: object) -> None:
+        is_timeout = _servers.is_gunicorn_timeout(sys._getframe(1).f_back)
         earlier = _requests.get(os.getpid())
         # In another thread, the call ends only that thread.
         if threading.get_native_id() == os.getpid() and not (earlier and earlier.final):
             _requests[os.getpid()] = _Request(_is_orderly(status), final=is_timeout)
-        plain_exit(status)  # type: ignore[arg-type]
 
-    def _exit(status: int) -> NoReturn:
-        try:
-            if _is_orderly(status):
-                leave()
-        finally:
-            immediate_exit(status)
+    def before_immediate_exit(status: object) -> None:
+        if _is_orderly(status):
+            leave()
 
     def at_exit() -> None:
         # `raise SystemExit(1)` is invisible here. So only a worker, which usually has no way to call `close`, needs no proof of its status.
-        is_worker = os.getpid() != first_pid or _servers.uwsgi()
+        # gunicorn always ends its workers with `sys.exit`.
+        is_worker = (os.getpid() != first_pid and "gunicorn.arbiter" not in sys.modules) or _servers.uwsgi()
         if (is_worker or os.getpid() in _requests) and not _has_failed():
             leave()
 
-    for module, wrapper in ((sys, exit), (os, _exit)):
-        wrapper.__module__, wrapper.__qualname__ = module.__name__, wrapper.__name__  # for pickle
-        setattr(module, wrapper.__name__, wrapper)
+    for module, name in ((sys, "exit"), (builtins, "exit"), (builtins, "quit"), (os, "_exit")):
+        if hasattr(module, name):  # `python -S` lacks two of them
+            setattr(module, name, _Wrapper(module, name, before_immediate_exit if module is os else before_exit))
     atexit.register(at_exit)

@@ -14,12 +14,15 @@ from . import _servers
 from ._errors import Error
 from ._reader import Command, Reader, record_server_signals
 from ._term import LOG
-from ._value import NO_VALUE, Value
+from ._value import NO_VALUE, Stale, Value
 from ._waiting import Waiters, has_green_threads, now, until
 
 RESTART_DELAY = 5.0  # a service manager also stops the child when it stops the service
 CLOSE_TIMEOUT = 5.0
 FIRST_READ_TIMEOUT = 4.0  # the child waits 3 s for a server
+FIRST_READ_TIMEOUT_IN_OUTAGE = 0.25  # for a process whose parent was stale at the fork, within OUTAGE_MEMORY of it
+OUTAGE_MEMORY = 5.0
+CALLBACK_TIMEOUT = 30.0  # as the child's limit, after which the instance is failing
 OPENING_TIMEOUT = 1.0
 OLD_READER_OPENING_TIME = 0.25  # a child with protocol version 1 may still be opening when it sends the first `check`
 QUIET_TIME = 0.05  # after this time without a message, the child has no further version queued
@@ -59,6 +62,7 @@ class Follower:
         self._first_read_limit = now() + FIRST_READ_TIMEOUT
         self._quiet_from = 0.0
         self._is_checking = False
+        self._handling_since: float | None = None
         self._opening_time = 0.0
         self._open_from = 0.0  # when the reader has finished opening
         self._known_version = value.version  # which an older version from the cache must not replace
@@ -138,8 +142,15 @@ class Follower:
                 return
             time.sleep(YIELD_TIME)
 
-    def close(self, *, orderly: bool) -> None:
-        """Ends the reader, and waits for that. Without `orderly`, rollouts and the cache count a crash."""
+    def blocked_staleness(self) -> Stale | None:
+        """Returns a result while a function of the service keeps the thread from receiving new versions."""
+        since = self._handling_since
+        if since is None or time.time() - since < CALLBACK_TIMEOUT:
+            return None
+        return Stale(since, "`validate` or `on_change` does not return")
+
+    def close(self, *, orderly: bool, exiting: bool = False) -> None:
+        """Ends the reader, and waits for that. Without `orderly`, rollouts and the cache count a crash. An exit waits for no callback."""
         if orderly and self._reader and self._thread not in (None, threading.current_thread()):
             # A reader that stops while it opens removes its report without `left`, which a rollout counts as a crash.
             limit = now() + OPENING_TIMEOUT
@@ -155,7 +166,7 @@ class Follower:
         if not self._thread:
             self._reader = None
             reader.stop()
-        elif self._thread is not threading.current_thread():
+        elif self._thread is not threading.current_thread() and not (exiting and (self._handling_since or self._is_checking)):
             self._thread.join(CLOSE_TIMEOUT)
 
     def _release(self) -> None:
@@ -175,6 +186,8 @@ class Follower:
         if parent.phase is Phase.PARKED:
             # The workers have written the cache since the master got its value.
             self._master_reader, parent._reader, self._known_version = parent._reader, None, 0
+        elif parent._reader_is_stale and time.time() - parent._last_current < OUTAGE_MEMORY:
+            self._first_read_limit = now() + FIRST_READ_TIMEOUT_IN_OUTAGE  # or else each short job would wait for seconds
         since = self._value.stale.since if self._value.stale else parent._last_current
         parent._release()
         self._value.trouble = ""
@@ -223,7 +236,9 @@ class Follower:
                 self._value.announce_staleness()
             fields = reader.receive()
             if self.phase is not Phase.CLOSED:
+                self._handling_since = time.time() if fields[0] in ("validate", "apply") else None
                 self._handle(reader, fields)
+                self._handling_since = None
             if fields[0] in ("validate", "apply"):
                 self._quiet_from = now() + QUIET_TIME
             if fields[0] in ("apply", "unavailable"):

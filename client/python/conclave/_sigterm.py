@@ -155,3 +155,20 @@ def abandon_inherited() -> None:
     for pid in list(_records):
         if pid != os.getpid() and (record := _records.pop(pid, None)):
             record.abandon()
+
+
+_forking = threading.local()
+
+
+def _block_during_fork() -> None:
+    """Keeps a SIGTERM for the new process from being recorded as its parent's."""
+    _forking.unblocks = bool(_records) and signal.SIGTERM not in signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
+
+
+def _unblock_after_fork() -> None:
+    abandon_inherited()
+    if getattr(_forking, "unblocks", False):
+        signal.pthread_sigmask(signal.SIG_UNBLOCK, [signal.SIGTERM])
+
+
+os.register_at_fork(before=_block_during_fork, after_in_parent=_unblock_after_fork, after_in_child=_unblock_after_fork)

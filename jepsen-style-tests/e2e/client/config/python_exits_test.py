@@ -39,11 +39,11 @@ class ExitTest(ReportsTest):
         self.publish(1)
         self.count = 0
 
-    def service(self, end: str, before: str = "", after: str = "") -> Started:
+    def service(self, end: str, before: str = "", after: str = "", source: str = SERVICE) -> Started:
         """Starts a service with a new name, and returns once it has begun to run `end`."""
         self.count += 1
         self.name = f"service{self.count}"
-        process = self.program(sys.executable, "-B", "-c", SERVICE.format(name=self.name, before=before, after=after, end=end))
+        process = self.program(sys.executable, "-B", "-c", source.format(name=self.name, before=before, after=after, end=end))
         wait_until(lambda: self.states() == ["applied"], HANG_LIMIT_S, "the service to report")
         [self.reader] = readers_of(process.pid)
         self.tool.file(self.name + ".go", "")
@@ -111,6 +111,13 @@ class Signals(ExitTest):
         service = self.service("if not (pid := os.fork()): os.kill(os.getpid(), signal.SIGTERM)\nassert os.waitpid(pid, 0)[1] == signal.SIGTERM; os.abort()")
         self.assert_end(service, -signal.SIGABRT, crash=True)
 
+    def test_sigterm_right_after_a_fork_ends_only_the_new_process(self) -> None:
+        # The first hook runs before those of the package.
+        before = "os.register_at_fork(after_in_child=lambda: os.kill(os.getpid(), signal.SIGTERM))"
+        source = SERVICE.replace("import atexit,", f"import os, signal; {before}\nimport atexit,")
+        end = "pid = os.fork() or time.sleep(999)\nassert os.waitpid(pid, 0)[1] == signal.SIGTERM\nos.kill(os.getpid(), signal.SIGKILL)"
+        self.assert_end(self.service(end, source=source), -signal.SIGKILL, crash=True)
+
     def test_sigterm_reaches_the_readers_of_all_configurations(self) -> None:
         self.tool.run("config", "publish", self.tool.file("other.json", 1))
         service = self.service("conclave.config('other', instance='second'); print('opened'); " + SLEEP)
@@ -135,6 +142,16 @@ class Statuses(ExitTest):
         for end in ("1 / 0", "sys.exit(1)", "os._exit(1)", "raise SystemExit(1)", "atexit.register(c.close); sys.exit(1)", "with c: sys.exit('bad')"):
             with self.subTest(end):
                 self.assert_end(self.service(end), 1, crash=True)
+
+    def test_the_exit_functions_still_work_as_attributes_of_a_class_and_can_be_pickled(self) -> None:
+        for function in ("sys.exit", "os._exit", "exit", "quit"):
+            for status in (0, 3):
+                with self.subTest(function=function, status=status):
+                    end = f"import pickle; type('Options', (), dict(end=pickle.loads(pickle.dumps({function}))))().end({status})"
+                    self.assert_end(self.service(end), status, crash=status != 0)
+
+    def test_a_caught_exit_does_not_hide_a_later_failure(self) -> None:
+        self.assert_end(self.service("try: sys.exit(0)\nexcept SystemExit: exit(1)"), 1, crash=True)
 
     def test_the_exit_of_a_thread_says_nothing_about_the_process(self) -> None:
         end = "import threading; t = threading.Thread(target=sys.exit); t.start(); t.join(); raise SystemExit(1)"

@@ -129,6 +129,16 @@ class Staleness(ReportsTest):
         self.cluster.start()
         service.expect("callback null True")
 
+    def test_a_callback_that_does_not_return_makes_the_value_stale(self) -> None:
+        self.publish(1)
+        service = self.python(
+            "conclave._follower.CALLBACK_TIMEOUT = 1\nc = conclave.config('checkout', on_change=lambda *_: time.sleep(999))\n"
+            "time.sleep(1.5)\nprint('idle', c.stale)\nwhile not c.stale: time.sleep(0.01)\nprint(c.stale.reason)"
+        )
+        service.expect("idle None")
+        self.publish(2)
+        service.expect("does not return")
+
     def test_a_start_from_the_cache_or_the_fallback_is_stale(self) -> None:
         show = "with conclave.config('checkout', {}) as c: print('got', c.value, c.stale)"
         self.assertRegex(self.ended(show.format("fallback=0")), r"got 0 Stale\(.*is not in the store")
