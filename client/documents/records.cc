@@ -82,6 +82,7 @@ std::string ToJson(const Stage& stage) {
   if (!stage.id.empty()) object["id"] = stage.id;
   if (!stage.note.empty()) object["note"] = stage.note;
   if (!stage.stopped.empty()) object["stopped"] = stage.stopped;
+  if (!stage.unread.empty()) object["unread"] = stage.unread;
   if (stage.check != 0) object["check"] = stage.check;
   return JsonText(object);
 }
@@ -134,7 +135,8 @@ absl::StatusOr<Stage> ParseStage(std::string_view text) {
                  object.value("id", ""),
                  object.value("note", ""),
                  object.value("stopped", ""),
-                 RecordNumber<std::int64_t>(object.value("check", json(0)))};
+                 RecordNumber<std::int64_t>(object.value("check", json(0))),
+                 object.value("unread", std::set<std::string>())};
   });
 }
 

@@ -13,10 +13,6 @@
 
 namespace conclave::config {
 
-// Starts the ID of each version that `config apply` publishes. It is a part of the ID, because
-// rollout controllers of earlier releases drop unknown fields.
-inline constexpr char kFolderIdPrefix[] = "apply-";
-
 // The stage record: what ConfigStage shows of it, and the rest.
 struct Stage : ConfigStage {
   std::string user = {};  // that published the version
@@ -28,6 +24,7 @@ struct Stage : ConfigStage {
   std::string stopped = {};  // why the rollout has stopped; the cluster does not advance it then
   // A new number asks the instances of the stage for a health check. 0 until the bake time ends.
   std::int64_t check = 0;
+  std::set<std::string> unread = {};  // layers that had no reader at the start, and need none
 
   friend bool operator==(const Stage&, const Stage&) = default;
 };

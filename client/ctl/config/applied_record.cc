@@ -33,6 +33,7 @@ AppliedRecord ParseRecord(const KeyValue& pair) {
     const nlohmann::json object = nlohmann::json::parse(pair.value);
     AppliedRecord record{.agreed = object.value("agreed", std::int64_t{0})};
     if (object.contains("schema")) record.schema = object["schema"].get<std::string>();
+    record.schema_file_gone = object.value("schema_file_gone", false);
     for (const nlohmann::json& folder : object.at("folders")) {
       record.folders.push_back(ParseFolder(folder));
     }
@@ -97,6 +98,7 @@ Condition RecordUnchanged(const std::string& name, const StoredRecord& stored) {
 Op PutRecord(const std::string& name, const AppliedRecord& record) {
   nlohmann::json object{{"agreed", record.agreed}, {"folders", nlohmann::json::array()}};
   if (record.schema.has_value()) object["schema"] = *record.schema;
+  if (record.schema_file_gone) object["schema_file_gone"] = true;
   for (const AppliedFolder& folder : record.folders) {
     const FolderSource& source = folder.source;
     object["folders"].push_back({{"repository", source.repository},

@@ -31,6 +31,7 @@ struct AppliedFolder {
 struct AppliedRecord {
   std::vector<AppliedFolder> folders = {};
   std::optional<std::string> schema = {};  // HashOfText
+  bool schema_file_gone = false;
   // The last version that matched the files. Git has taken in the withdrawals up to this version.
   std::int64_t agreed = 0;
 

@@ -70,9 +70,12 @@ void ReportMerges(const FolderDecision& decision) {
 
 // A fix keeps the rest of the commit whose rollout has failed, and new stages try that again. But
 // they would not notice what has made a person abandon it.
-bool MayRetryInPart(const LoggedVersion& abandoned, bool in_stages) {
-  return in_stages && !abandoned.abandoned.starts_with("rolled back") &&
-         !abandoned.abandoned.starts_with("emergency change");
+bool MayRetryInPart(const Regression& regression, const ConfigResult& change,
+                    const StagePlan& staged) {
+  const std::string& reason = regression.version.abandoned;
+  const auto rollout = std::ranges::find(staged.rollouts, change.name, &FolderRollout::name);
+  return !reason.starts_with("rolled back") && !reason.starts_with("emergency change") &&
+         rollout != staged.rollouts.end() && TriesRegression(*rollout, change, regression);
 }
 
 // Returns the running rollouts that a repeated job follows.
@@ -165,7 +168,7 @@ class ConfigApply : public ChangingCommand {
     flags.Switch("--allow-undo-emergency", merge_.allow_undo_emergency,
                  "change values that an emergency change has set");
     flags.Number("--commit-time", commit_time_,
-                 "the commit's time in Unix seconds, for a folder that git cannot read");
+                 "the commit's time in Unix seconds, if git does not know it");
     stages_.Add(flags);
   }
 
@@ -209,7 +212,7 @@ class ConfigApply : public ChangingCommand {
     }
     if (prune_) plan.Prune();
     FolderSource source = SourceOfFolder(folder, /*warn=*/commit_time_ == 0);
-    if (commit_time_ != 0) source.commit.time = commit_time_;
+    if (commit_time_ != 0) source.commit = {.time = commit_time_};
     FolderDecision decision(tool.client(), plan, files, source, merge_);
     if (decision.is_torn()) return false;
     const bool outdated = CheckCommit(folder, source, decision);
@@ -364,14 +367,13 @@ class ConfigApply : public ChangingCommand {
       if (!regressions.ok()) FailConfig(regressions.status());
       // Once the files have followed a rollback or an emergency change, a commit may undo it.
       const std::int64_t agreed = decision.AgreedVersion(result.name);
-      const bool in_stages =
-          std::ranges::count(staged.rollouts, result.name, &FolderRollout::name) != 0;
-      for (const auto& [kind, version, message] : *regressions) {
+      const std::set<std::int64_t>& amended = decision.merged().at(result.name).amended;
+      for (const Regression& regression : *regressions) {
+        const auto& [kind, version, message, document, places] = regression;
+        const bool keeps_part = kind == kPartlyAbandoned && amended.contains(version.number) &&
+                                !merge_.emergency && !MayRetryInPart(regression, result, staged);
         const bool withdrawn =
-            kind == kAbandoned || (kind == kRolledBack && version.number >= agreed) ||
-            (kind == kPartlyAbandoned &&
-             decision.merged().at(result.name).amended.contains(version.number) &&
-             !MayRetryInPart(version, in_stages));
+            kind == kAbandoned || keeps_part || (kind == kRolledBack && version.number >= agreed);
         if (merge_.overwrite) {
           Warn(message);
         } else if (withdrawn && !merge_.allow_abandoned) {
@@ -400,7 +402,7 @@ class ConfigApply : public ChangingCommand {
         Print(
             fmt::format("{}: published untried at the end of that rollout, because no running "
                         "instance uses it\n",
-                        Visible(layer)));
+                        Visible(rollout.name + "@" + layer)));
       }
     }
   }
@@ -437,7 +439,8 @@ class ConfigApply : public ChangingCommand {
     for (FolderRollout& rollout : staged.rollouts) {
       if (rollout.version != 0) continue;
       try {
-        rollout.version = decision.Publish(rollout.update).front().version;
+        rollout.version =
+            decision.Publish(rollout.update, {}, rollout.unread_layers).front().version;
       } catch (const Failure& failure) {
         failures.push_back(failure);
       }

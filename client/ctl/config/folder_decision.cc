@@ -20,24 +20,23 @@ constexpr std::size_t kRecordsPerWrite = 50;
 class FolderBackend final : public config::CoreBackend {
  public:
   using CoreBackend::CoreBackend;
-  std::string NewUpdateId() override {
-    return config::kFolderIdPrefix + CoreBackend::NewUpdateId();
-  }
+  std::string NewUpdateId() override { return kFolderIdPrefix + CoreBackend::NewUpdateId(); }
 };
 
 Co<absl::StatusOr<std::vector<ConfigResult>>> PublishFolder(FolderBackend backend,
-                                                            ConfigUpdate update, Txn records) {
-  auto publish = config::Publish(backend, std::move(update), /*restores=*/0, std::move(records));
+                                                            ConfigUpdate update,
+                                                            config::PublishOptions options) {
+  auto publish = config::Publish(backend, std::move(update), std::move(options));
   auto results = co_await publish;
   co_return results;
 }
 
 absl::StatusOr<std::vector<ConfigResult>> CommitFolder(const Client& client,
                                                        const ConfigUpdate& update,
-                                                       const Txn& records) {
-  const auto start = [update, records, timeout = client.timeout()](
+                                                       const config::PublishOptions& options) {
+  const auto start = [update, options, timeout = client.timeout()](
                          core::Core& core, internal::PendingBase::Impl* pending) {
-    return PublishFolder(FolderBackend(&core, timeout, core::AsideFor(pending)), update, records);
+    return PublishFolder(FolderBackend(&core, timeout, core::AsideFor(pending)), update, options);
   };
   return client.runtime()->Run<std::vector<ConfigResult>>(start).Wait();
 }
@@ -118,7 +117,7 @@ void FolderDecision::DecideRollout(const MergeInput& input, const config::Stage&
                                    Merged& merged) {
   const std::string& name = input.stored.name;
   const ConfigTexts in_force = config::TextsOf(input.stored);
-  const bool from_apply = stage.id.starts_with(config::kFolderIdPrefix);
+  const bool from_apply = stage.id.starts_with(kFolderIdPrefix);
   // The rollout may also be that of another folder, for texts that this one does not have.
   const bool has_staged_texts =
       merged.texts == stage.version.documents && merged.differs_from_force;
@@ -161,7 +160,8 @@ void FolderDecision::DecideSchema(const MergeInput& input, const std::vector<Con
   merged.notices.push_back(name + ": its schema file waits until the store's texts match it");
   // A text that is published meanwhile may have secrets that only the schema file marks.
   const absl::StatusOr<std::string> interim = InterimSchema(SchemaOf(input.stored), merged.schema);
-  if (merged.takes_a_file && versions.size() == 1 && interim.ok()) {
+  if (interim.ok() && *interim != SchemaOf(input.stored)) {
+    wants_changes_ = true;
     update_.schemas[name] = *interim;
     update_.based_on_schemas[name] = SchemaOf(input.stored);
   }
@@ -222,7 +222,8 @@ bool FolderDecision::RecordUnchangedOnes(const std::set<std::string>& changing) 
 }
 
 std::vector<ConfigResult> FolderDecision::Publish(const ConfigUpdate& update,
-                                                  const std::set<std::string>& unfinished) {
+                                                  const std::set<std::string>& unfinished,
+                                                  const std::set<std::string>& unread) {
   std::set<std::string> names;
   for (const auto& [document, text] : update.texts) names.insert(config::SplitLayer(document).name);
   for (const auto& [name, schema] : update.schemas) names.insert(name);
@@ -235,9 +236,10 @@ std::vector<ConfigResult> FolderDecision::Publish(const ConfigUpdate& update,
       records.Then(PutRecord(name, merged_.at(name).record));
     }
   }
-  absl::StatusOr<std::vector<ConfigResult>> results = CommitFolder(client_, update, records);
+  absl::StatusOr<std::vector<ConfigResult>> results =
+      CommitFolder(client_, update, {.with = records, .unread = unread});
   if (absl::IsPermissionDenied(results.status()) && !records.then_ops().empty()) {
-    results = CommitFolder(client_, update, Txn());
+    results = CommitFolder(client_, update, {.unread = unread});
     if (results.ok()) WarnOfPermission(*names.begin());
   }
   if (!results.ok()) FailConfig(results.status());

@@ -51,8 +51,10 @@ class FolderDecision {
   // Reads the records again, and returns true if another job has changed one.
   bool OtherJobHasWritten() const;
   // Commits an update with the records of its configurations, except those in `unfinished`.
+  // A rollout needs no evidence for the layers in `unread`.
   std::vector<ConfigResult> Publish(const ConfigUpdate& update,
-                                    const std::set<std::string>& unfinished = {});
+                                    const std::set<std::string>& unfinished = {},
+                                    const std::set<std::string>& unread = {});
 
  private:
   void Decide(const MergeInput& input);

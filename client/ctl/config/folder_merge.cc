@@ -20,14 +20,14 @@ MaybeText TextIn(const ConfigTexts& texts, const std::string& document) {
   return found == texts.end() ? MaybeText() : found->second;
 }
 
-bool IsFromFolder(const std::string& id) { return id.starts_with(config::kFolderIdPrefix); }
+bool IsFromFolder(const std::string& id) { return id.starts_with(kFolderIdPrefix); }
 
 // What the last apply left of one text.
 struct MergeBase {
   MaybeText file = {};       // the text of its file
   MaybeText stored = {};     // the same, unless the rollout of that text was abandoned
   std::int64_t version = 0;  // the last one that had the file's text
-  bool is_guess = false;     // there is no record, so this is the version closest to the file
+  bool is_guess = false;     // there is no record, and the file has a value of this version
   bool is_abandoned() const { return file != stored; }
 };
 
@@ -123,7 +123,7 @@ class FolderMerge {
     const std::string change = DescribeChange(document, file, known.version, lost);
     if (known.is_guess) {
       merged_.conflicts.push_back(fmt::format(
-          "{} has no record of the last apply, and its file is closest to version {}, but {}",
+          "{} has no record of the last apply, and its file has a value of version {}, but {}",
           document, known.version, change));
     } else if (file_changed) {
       merged_.conflicts.push_back(fmt::format("{}: its file is {}, but {} since the last apply",
@@ -145,6 +145,7 @@ class FolderMerge {
 
   // Schemas have no history, so they are compared as a whole.
   void MergeSchema() {
+    merged_.record.schema_file_gone = false;
     const MaybeText stored = config::SchemaOf(input_.stored);
     std::optional<std::string> base = record_.schema;
     if (!base.has_value() && IsNewerThanRecord(input_.stored.schema)) base = "";
@@ -167,7 +168,9 @@ class FolderMerge {
   void RelaxRemovedSchema() {
     const MaybeText stored = config::SchemaOf(input_.stored);
     const AppliedFolder* const owner = record_.OwnerOf(name_);
-    if (!merged_.takes_a_file || owner == nullptr || !IsOwn(*owner) ||
+    if (owner == nullptr || !IsOwn(*owner) || !record_.schema.has_value()) return;
+    // After this commit, the schema belongs to the store, and rejects mistakes as any other does.
+    if (std::exchange(merged_.record.schema_file_gone, true) || !merged_.takes_a_file ||
         record_.schema != HashOfText(stored) ||
         SchemaAccepts(stored, name_, merged_.texts, format_)) {
       return;
@@ -231,19 +234,23 @@ class FolderMerge {
     return hash.empty() ? std::optional(MergeBase{}) : std::nullopt;
   }
 
-  // Returns the version that differs least from the file, and the newest of several.
+  // Returns the newest version with a value that the store has replaced and the file would restore.
   std::optional<MergeBase> GuessBase(const std::string& document, const Fingerprints& file) {
-    std::optional<MergeBase> closest;
-    std::size_t least = 0;
+    const Fingerprints stored = ValuesOf(document, TextIn(current_, document));
+    Fingerprints later = stored;
     for (const LoggedVersion& version : Log()) {
-      if (!version.abandoned.empty()) continue;
       const MaybeText text = TextIn(version.documents, document);
-      const std::size_t differences = Changes(ValuesOf(document, text), file).size();
-      if (closest.has_value() && differences >= least) continue;
-      closest = MergeBase{text, text, version.number, /*is_guess=*/true};
-      least = differences;
+      if (!version.abandoned.empty() || !text.has_value()) continue;
+      Fingerprints values = ValuesOf(document, text);
+      const auto is_undone = [&](const ValueChange& change) {
+        return stored.At(change.place) == change.to && file.At(change.place) == change.from;
+      };
+      if (std::ranges::any_of(Changes(values, later), is_undone)) {
+        return MergeBase{text, text, version.number, /*is_guess=*/true};
+      }
+      later = std::move(values);
     }
-    return closest;
+    return std::nullopt;
   }
 
   // Removes the changes that a flag allows the file to undo, and returns their number.

@@ -22,6 +22,10 @@
 
 namespace conclave::ctl {
 
+// Starts the ID of each version that `config apply` publishes. It is a part of the ID, because
+// rollout controllers of earlier releases drop unknown fields.
+inline constexpr char kFolderIdPrefix[] = "apply-";
+
 // The flags with which files win over a decision in the store.
 struct MergeFlags {
   bool overwrite = false;

@@ -6,6 +6,7 @@
 #include <set>
 #include <utility>
 
+#include "client/ctl/config/fingerprints.h"
 #include "client/ctl/config/interim_schema.h"
 #include "client/ctl/config/stored.h"
 #include "client/ctl/config/texts.h"
@@ -22,7 +23,8 @@ namespace {
 struct ChangeReaders {
   bool any_running = false;
   bool any_affected = false;
-  std::set<std::string> unread_layers = {};  // changed, with their full names
+  std::set<std::string> unread_layers = {};  // of those that change
+  std::set<config::LayerList> layers = {};
 };
 
 ChangeReaders ReadersOfChange(const Client& client, const ConfigResult& change) {
@@ -40,10 +42,11 @@ ChangeReaders ReadersOfChange(const Client& client, const ConfigResult& change) 
   config::ChangeParts read = unknown_layers ? reach.of_unknown_layers : config::ChangeParts();
   for (const auto& [layers, parts] : reach.by_layers) read.insert(parts.begin(), parts.end());
   ChangeReaders readers{.any_running = unknown_layers || !lists.empty(),
-                        .any_affected = !read.empty()};
+                        .any_affected = !read.empty(),
+                        .layers = lists};
   for (const std::string& part : reach.all) {
     if (config::IsLayerPart(part) && !read.contains(part)) {
-      readers.unread_layers.insert(change.name + "@" + part);
+      readers.unread_layers.insert(part);
     }
   }
   return readers;
@@ -141,13 +144,29 @@ StagePlan PlanStages(Tool& tool, const StageFlags& stages, const std::vector<Con
       text = moves ? update.texts.erase(text) : std::next(text);
     }
     rollout.unread_layers = readers.unread_layers;
-    stages.AddStages(tool, rollout.update, config::kFolderIdPrefix);
+    rollout.reader_layers = readers.layers;
+    stages.AddStages(tool, rollout.update, rollout.unread_layers);
     if (const absl::Status valid = config::CheckUpdate(rollout.update); !valid.ok()) {
       FailConfig(valid);
     }
     plan.rollouts.push_back(std::move(rollout));
   }
   return plan;
+}
+
+bool TriesRegression(const FolderRollout& rollout, const ConfigResult& change,
+                     const Regression& regression) {
+  const std::string own = config::SplitLayer(regression.document).layer;
+  const auto overrides = [&](const std::string& layer) {
+    if (layer == own) return false;
+    const Fingerprints values(change.after, change.name + "@" + layer, change.format);
+    return std::ranges::any_of(regression.places,
+                               [&](auto place) { return values.At(place) != 0; });
+  };
+  return std::ranges::any_of(rollout.reader_layers, [&](const config::LayerList& layers) {
+    const auto first = own.empty() ? layers.begin() : std::ranges::find(layers, own);
+    return (own.empty() || first != layers.end()) && std::none_of(first, layers.end(), overrides);
+  });
 }
 
 std::vector<Failure> FollowRollouts(Tool& tool, const StageFlags& stages,

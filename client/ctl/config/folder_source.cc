@@ -67,16 +67,20 @@ FolderCommit HeadCommit(const std::string& path) {
   return commit;
 }
 
-// The rest of a URL differs between SSH and HTTPS, and may contain a token.
+// Returns the host and path. The rest differs between SSH and HTTPS, and may contain a token.
 std::string RepositoryName(std::string url) {
   for (const std::string_view end : {"/", ".git", "/"}) {
     if (url.ends_with(end)) url.resize(url.size() - end.size());
   }
+  // Both user@host:path and scheme://user@host:port/path become host/path.
   const std::size_t scheme = url.find("://");
-  const std::size_t path = scheme != std::string::npos ? url.find('/', scheme + 3) : url.find(':');
-  if (path != std::string::npos) url.erase(0, path + 1);
-  if (path == std::string::npos && scheme != std::string::npos) return "";
-  return absl::AsciiStrToLower(url.starts_with('/') ? url.substr(1) : url);
+  if (scheme != std::string::npos) url.erase(0, scheme + 3);
+  const std::size_t host_end = url.find(scheme != std::string::npos ? '/' : ':');
+  if (host_end == std::string::npos) return scheme != std::string::npos ? "" : url;
+  std::string host = url.substr(0, host_end);
+  host.erase(0, host.rfind('@') + 1);
+  const std::size_t path = std::min(url.find_first_not_of('/', host_end + 1), url.size());
+  return absl::AsciiStrToLower(host.substr(0, host.find(':'))) + "/" + url.substr(path);
 }
 
 bool IsInRepository(std::filesystem::path folder) {

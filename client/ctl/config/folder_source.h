@@ -18,7 +18,7 @@ struct FolderCommit {
 };
 
 struct FolderSource {
-  std::string repository = {};  // the path in the URL of `origin`; empty if it is unknown
+  std::string repository = {};  // the host and path of `origin`; empty if it is unknown
   std::string folder = {};      // the path within the repository, or else the folder's own name
   FolderCommit commit = {};
 

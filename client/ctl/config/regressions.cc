@@ -196,14 +196,16 @@ class RegressionSearch {
       return {
           kind, version,
           fmt::format("{} undoes the emergency change of version {}{}{}", document, version.number,
-                      version.author.empty() ? "" : " by " + version.author, where)};
+                      version.author.empty() ? "" : " by " + version.author, where),
+          document, places};
     }
     return {kind, version,
             fmt::format("{} repeats {} change of version {}{}, {}", document,
                         kind == Regression::Kind::kPartlyAbandoned ? "a part of the" : "the",
                         version.number, where,
                         kind == Regression::Kind::kRolledBack ? "which was rolled back"
-                                                              : "whose rollout was abandoned")};
+                                                              : "whose rollout was abandoned"),
+            document, places};
   }
 
   const VersionLog& log_;

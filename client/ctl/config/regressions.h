@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -31,6 +32,8 @@ struct Regression {
   Kind kind = Kind::kAbandoned;
   LoggedVersion version = {};  // the abandoned, rolled-back or emergency one
   std::string message = {};    // names keys and versions, but no values
+  std::string document = {};
+  std::set<std::uint64_t> places = {};  // as Fingerprints has them
 };
 
 // Returns the regressions of a result, which may come from a dry run. If the change is an

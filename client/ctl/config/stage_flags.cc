@@ -50,7 +50,7 @@ ConfigLabels RequiredLabels(const std::string& text) {
 }
 
 // Fails if no running instance could try a part of the change.
-void CheckReaders(Tool& tool, ConfigUpdate update, const std::string& id) {
+void CheckReaders(Tool& tool, ConfigUpdate update, const std::set<std::string>& unread) {
   update.dry_run = true;
   const auto results = ConfigStore(tool.client()).Apply(update).Wait();
   // The publish itself reports the error.
@@ -69,7 +69,7 @@ void CheckReaders(Tool& tool, ConfigUpdate update, const std::string& id) {
                      result.name));
   }
   config::Stage stage{{.only = update.change.steps->only}};
-  stage.id = id;
+  stage.unread = unread;
   const config::Evidence evidence = tally.EvidenceFor(stage);
   if (evidence.missing.empty()) return;
   throw Failure(kError,
@@ -116,11 +116,12 @@ void StageFlags::Check() const {
                 "With --stages 100, all instances that match --only get the version first.");
 }
 
-void StageFlags::AddStages(Tool& tool, ConfigUpdate& update, const std::string& id) const {
+void StageFlags::AddStages(Tool& tool, ConfigUpdate& update,
+                           const std::set<std::string>& unread) const {
   if (!staged()) return;
   update.change.steps = Steps();
   update.force = rollout_.force();
-  if (!update.force) CheckReaders(tool, update, id);
+  if (!update.force) CheckReaders(tool, update, unread);
 }
 
 int StageFlags::Follow(Tool& tool, const ConfigResult& result) const {

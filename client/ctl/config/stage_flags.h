@@ -3,6 +3,7 @@
 #pragma once
 
 #include <chrono>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -20,8 +21,8 @@ class StageFlags {
   // Rejects flags that are invalid or would have no effect.
   void Check() const;
   // Adds the stages, if there are any, to an update of one configuration. Fails if no running
-  // instance could try a part of the change. `id` begins the ID that the version will get.
-  void AddStages(Tool& tool, ConfigUpdate& update, const std::string& id = "") const;
+  // instance could try a part of the change. The layers in `unread` need no instance.
+  void AddStages(Tool& tool, ConfigUpdate& update, const std::set<std::string>& unread = {}) const;
   // Follows the rollout that a staged update has started, as FollowRollout does.
   int Follow(Tool& tool, const ConfigResult& result) const;
   // Returns the options with which to follow the rollout of a version.

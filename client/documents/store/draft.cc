@@ -197,6 +197,7 @@ void AddEntries(const ConfigUpdate& update, const Origin& origin, VersionDraft& 
                       update.force,
                       {},
                       origin.id};
+  draft.stage->unread = origin.unread;
 }
 
 }  // namespace

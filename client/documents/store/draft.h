@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 
 #include "absl/status/statusor.h"
@@ -20,6 +21,7 @@ struct Origin {
   std::string time = {};
   std::int64_t restores = 0;
   std::string id = {};
+  std::set<std::string> unread = {};  // for Stage
 };
 
 struct VersionDraft {

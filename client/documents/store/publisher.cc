@@ -230,9 +230,11 @@ Co<absl::StatusOr<ConfigLogEntry>> PreviousTarget(Backend& backend, const Readin
 }  // namespace
 
 Co<absl::StatusOr<std::vector<ConfigResult>>> Publish(Backend& backend, ConfigUpdate update,
-                                                      std::int64_t restores, Txn with) {
+                                                      PublishOptions options) {
   if (absl::Status status = CheckUpdate(update); !status.ok()) co_return status;
-  Origin origin{.time = TimeText(backend.WallMilliseconds()), .restores = restores};
+  Origin origin{.time = TimeText(backend.WallMilliseconds()),
+                .restores = options.restores,
+                .unread = options.unread};
   if (!update.dry_run) {
     Co<std::string> user = backend.User();
     origin.user = co_await user;
@@ -244,7 +246,7 @@ Co<absl::StatusOr<std::vector<ConfigResult>>> Publish(Backend& backend, ConfigUp
     Co<absl::StatusOr<Drafts>> prepare = Prepare(backend, shared, origin);
     absl::StatusOr<Drafts> drafts = co_await prepare;
     if (!drafts.ok()) co_return drafts.status();
-    absl::StatusOr<Txn> txn = TxnOf(*drafts, with);
+    absl::StatusOr<Txn> txn = TxnOf(*drafts, options.with);
     if (!txn.ok()) co_return txn.status();
     if (shared->dry_run || txn->then_ops().empty()) co_return ResultsOf(*std::move(drafts));
     Co<absl::StatusOr<bool>> commit = CommitDrafts(backend, *drafts, *std::move(txn));
@@ -288,7 +290,7 @@ Co<absl::StatusOr<ConfigResult>> Rollback(Backend& backend, std::string name, st
   for (const auto& [layer, pair] : reading->layers) update.texts[name + "@" + layer];
   for (const auto& [document, text] : target->documents) update.texts[document] = text;
   Co<absl::StatusOr<std::vector<ConfigResult>>> publish =
-      Publish(backend, std::move(update), target->number);
+      Publish(backend, std::move(update), {.restores = target->number});
   absl::StatusOr<std::vector<ConfigResult>> results = co_await publish;
   if (!results.ok()) co_return results.status();
   co_return std::move(results->front());

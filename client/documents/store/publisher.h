@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -12,11 +13,15 @@
 
 namespace conclave::config {
 
+struct PublishOptions {
+  std::int64_t restores = 0;  // the version whose texts a rollback publishes again
+  Txn with = {};              // joins the transaction, which has room for one more condition
+  std::set<std::string> unread = {};  // for the Stage of a rollout
+};
+
 // Returns one result for each configuration that the update names, in the order of their names.
-// `restores` is the version whose texts a rollback publishes again. The conditions and operations
-// of `with` join the transaction. There is room for one condition.
 Co<absl::StatusOr<std::vector<ConfigResult>>> Publish(Backend& backend, ConfigUpdate update,
-                                                      std::int64_t restores = 0, Txn with = {});
+                                                      PublishOptions options = {});
 
 struct RollbackOptions {
   bool dry_run = false;

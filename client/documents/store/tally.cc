@@ -248,11 +248,9 @@ ChangeParts Tally::PartsOf(const std::optional<LayerList>& layers, bool health_c
 
 ChangeParts Tally::PartsToTry(const Stage& stage) const {
   ChangeParts parts = reach_.all;
-  // A commit may also change layers that no instance has used so far. They go untried.
-  if (stage.id.starts_with(kFolderIdPrefix)) {
-    ChangeParts read = reach_.of_unknown_layers;
-    for (const auto& [layers, some] : reach_.by_layers) read.insert(some.begin(), some.end());
-    if (!read.empty()) parts = std::move(read);
+  for (const std::string& layer : stage.unread) {
+    const auto reads = [&](const auto& reader) { return reader.second.contains(layer); };
+    if (parts.size() > 1 && std::ranges::none_of(reach_.by_layers, reads)) parts.erase(layer);
   }
   for (const Kind& kind : checked_) {
     if (!HasLabels({.name = "", .labels = kind.labels}, stage.only)) continue;

@@ -5,6 +5,7 @@ python3 -m e2e config_apply [TEST ...]
 
 import json
 import os
+import pathlib
 import subprocess
 
 from cluster import HANG_LIMIT_S, Binary, ProductionCluster, wait_until
@@ -132,7 +133,7 @@ class AbandonedTest(FolderTest):
         self.assertRegex(self.config("rollback", "app", status=1), "version 3 was abandoned already.* to version 1 by its number")
         self.assertEqual(self.config("get", "app", "/n"), "2\n")
         self.assertIn("app@eu is deleted", self.config("rollback", "app", "1"))
-        self.assertIn("closest to version 2, but the rollback in version 4", self.refused())
+        self.assertIn("a value of version 2, but the rollback in version 4", self.refused())
         self.file("git/app.json", {"n": 2, "other": 1})
         self.assertIn("the rollback in version 4", self.refused())
         self.assertIn("was abandoned", self.publish("app.json", {"n": 3}, "--dry-run"))
@@ -323,6 +324,7 @@ class StagesTest(FolderTest):
         self.enterContext(process)
         self.addCleanup(process.kill)
         wait_until(lambda: "applied" in self.config("status", name), HANG_LIMIT_S, "the reader")
+        return process
 
     def outcomes(self, status=0):
         done = subprocess.run(
@@ -406,11 +408,31 @@ class StagesTest(FolderTest):
         self.file("git/app.json", {"n": 1, "token": "hunter2"})
         schema = self.file("git/app.schema.json", {"required": ["token"], "properties": {"n": {"type": "integer"}, "token": {"writeOnly": True}}})
         self.apply()
+        text = pathlib.Path(schema).read_text()
         os.remove(schema)
-        self.file("git/app.json", {"n": 2, "token": "hunter2"})
         self.assertNotIn("schema", self.apply(*self.STAGES))
+        self.file("git/app.json", {"n": "typo", "token": "hunter2"})
+        self.apply(*self.STAGES, status=3)
+        self.file("git/app.json", {"n": 2, "token": "hunter2"})
+        self.file("git/app.schema.json", text)
+        self.apply(*self.STAGES)
+        os.remove(schema)
         self.file("git/app.json", {"n": 1})
         self.assertNotIn("hunter2", self.apply(*self.STAGES) + self.config("diff", "app", "1", "3", status=1))
+
+    def test_the_rest_of_an_abandoned_commit_needs_a_reader_that_gets_it(self):
+        self.file("git/app.json", {"v": 1, "n": 1})
+        self.file("git/app@eu.json", {"v": 1})
+        self.apply()
+        failing = self.reader("app")
+        self.file("git/app.json", {"v": "bad", "n": 2})
+        self.apply(*self.STAGES, status=1)
+        failing.terminate()
+        failing.wait(HANG_LIMIT_S)
+        self.reader("app", "--layers", "eu")
+        self.file("git/app.json", {"v": "bad", "n": 3})
+        for words in ((), ("--force",)):
+            self.assertIn("repeats a part", self.refused(*self.STAGES, *words))
 
     def test_labels_that_match_no_reader_publish_nothing(self):
         self.file("git/app.json", {"n": 1})

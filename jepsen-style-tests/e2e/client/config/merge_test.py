@@ -94,8 +94,9 @@ class StoreChangesTest(apply_test.FolderTest):
         self.file("git/plain.json", {"on": True, "n": 3})
         self.assertNotIn("Warning", self.apply())
         self.config("set", "flags", "/on", "false")
+        self.config("set", "flags", "/n", "3")
         self.file("git/flags.json", {"on": True, "n": 3})
-        self.assertRegex(self.refused(), r"closest to version 2, but version 3 .*\(/on\)")
+        self.assertRegex(self.refused(), r"a value of version 2, but .*version 3 .*\(/on\)")
 
     def test_a_rollback_of_a_pruned_configuration_stays(self):
         os.rename(self.folder / "git/app.yaml", self.folder / "git/web.yaml")
@@ -220,7 +221,8 @@ class CommitsTest(apply_test.FolderTest):
         for layer, url, expected in (
             ("eu", "git@example.com:eu/config.git", ["eu"]),
             ("us", "git@example.com:us/config.git", ["eu", "us"]),
-            ("us2", "https://ci:token@example.com/us/config/", ["eu", "us2"]),
+            ("us2", "https://ci:token@example.com:8443/us/config/", ["eu", "us2"]),
+            ("us3", "git@example.org:us/config.git", ["eu", "us2", "us3"]),
         ):
             git(layers, "remote", "set-url", "origin", url)
             file = self.file(f"layers/app@{layer}.json", {})
@@ -239,9 +241,10 @@ class CommitsTest(apply_test.FolderTest):
     def test_the_commit_time_stands_in_for_git(self):
         first, second = self.commit({"n": 1}), self.commit({"n": 2})
         self.assertIn("--commit-time", self.config("apply", second, "--dry-run", PATH=str(self.folder)))
-        for job in (first, second):
-            shutil.rmtree(os.path.join(job, "../.git"))
+        shutil.rmtree(os.path.join(first, "../.git"))
         self.config("apply", second, "--commit-time", "200")
+        self.file(second + "/app.json", {"n": 3})  # the flag also wins over the checkout
+        self.config("apply", second, "--commit-time", "100", status=1)
         self.config("apply", first, "--commit-time", "100", status=1)
         self.config("apply", first, "--commit-time", "300")
 
