@@ -283,8 +283,8 @@ class ConfigApply : public ChangingCommand {
                          TextOf(other.commit)));
         continue;
       }
-      const std::string text = fmt::format("{} is at {}, but the newer {} has been applied", folder,
-                                           TextOf(own.commit), TextOf(other.commit));
+      const std::string text = fmt::format("{} is at the {}, but the newer {} has been applied",
+                                           folder, TextOf(own.commit), TextOf(other.commit));
       if (dry_run_ || !decision.wants_changes()) {
         Warn(text);
         return true;

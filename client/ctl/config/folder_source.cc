@@ -135,7 +135,7 @@ CommitOrder OrderOfCommit(const std::string& path, const FolderCommit& own,
 std::string TextOf(const FolderCommit& commit) {
   const std::time_t seconds = std::clamp<std::int64_t>(commit.time, 0, kCommitTimeMax);
   const std::string time = fmt::format("{:%FT%TZ}", fmt::gmtime(seconds));
-  if (commit.id.empty()) return "the commit of " + time;
+  if (commit.id.empty()) return "commit of " + time;
   return fmt::format("commit {} ({})", commit.id.substr(0, 8), time);
 }
 
