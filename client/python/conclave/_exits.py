@@ -39,6 +39,7 @@ class _Wrapper:
 
     def __init__(self, module: ModuleType, name: str, observe: Callable[[object], None]) -> None:
         self.__module__, self.__name__, self.__wrapped__ = module.__name__, name, getattr(module, name)
+        self.__qualname__ = name
         self._observe = observe
 
     def __call__(self, *arguments: object, **keywords: object) -> None:
@@ -99,7 +100,7 @@ def install(leave: Callable[[], None]) -> None:
     def at_exit() -> None:
         # `raise SystemExit(1)` is invisible here. So only a worker, which usually has no way to call `close`, needs no proof of its status.
         # gunicorn always ends its workers with `sys.exit`.
-        is_worker = (os.getpid() != first_pid and "gunicorn.arbiter" not in sys.modules) or _servers.uwsgi()
+        is_worker = (os.getpid() != first_pid and not _servers.is_gunicorn_worker()) or _servers.uwsgi()
         if (is_worker or os.getpid() in _requests) and not _has_failed():
             leave()
 

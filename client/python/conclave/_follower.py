@@ -23,6 +23,7 @@ FIRST_READ_TIMEOUT = 4.0  # the child waits 3 s for a server
 FIRST_READ_TIMEOUT_IN_OUTAGE = 0.25  # for a process whose parent was stale at the fork, within OUTAGE_MEMORY of it
 OUTAGE_MEMORY = 5.0
 CALLBACK_TIMEOUT = 30.0  # as the child's limit, after which the instance is failing
+CALLBACK_GRACE = 0.5
 OPENING_TIMEOUT = 1.0
 OLD_READER_OPENING_TIME = 0.25  # a child with protocol version 1 may still be opening when it sends the first `check`
 QUIET_TIME = 0.05  # after this time without a message, the child has no further version queued
@@ -62,6 +63,7 @@ class Follower:
         self._first_read_limit = now() + FIRST_READ_TIMEOUT
         self._quiet_from = 0.0
         self._is_checking = False
+        self._expects_outage = False  # the parent was stale at the fork
         self._handling_since: float | None = None
         self._opening_time = 0.0
         self._open_from = 0.0  # when the reader has finished opening
@@ -147,11 +149,13 @@ class Follower:
         since = self._handling_since
         if since is None or time.time() - since < CALLBACK_TIMEOUT:
             return None
-        return Stale(since, "`validate` or `on_change` does not return")
+        return Stale(since, "`validate`, `on_change` or `on_stale` does not return")
 
     def close(self, *, orderly: bool, exiting: bool = False) -> None:
-        """Ends the reader, and waits for that. Without `orderly`, rollouts and the cache count a crash. An exit waits for no callback."""
-        if orderly and self._reader and self._thread not in (None, threading.current_thread()):
+        """Ends the reader, and waits for that. Without `orderly`, rollouts and the cache count a crash. An exit waits only briefly for a callback."""
+        # Such a reader has written no report, and waits for a server for seconds.
+        is_waiting = self._expects_outage and self._value.stale is not None
+        if orderly and not is_waiting and self._reader and self._thread not in (None, threading.current_thread()):
             # A reader that stops while it opens removes its report without `left`, which a rollout counts as a crash.
             limit = now() + OPENING_TIMEOUT
             while now() < min(self._open_from, limit):
@@ -166,8 +170,8 @@ class Follower:
         if not self._thread:
             self._reader = None
             reader.stop()
-        elif self._thread is not threading.current_thread() and not (exiting and (self._handling_since or self._is_checking)):
-            self._thread.join(CLOSE_TIMEOUT)
+        elif self._thread is not threading.current_thread() and not is_waiting:
+            self._thread.join(CALLBACK_GRACE if exiting and (self._handling_since or self._is_checking) else CLOSE_TIMEOUT)
 
     def _release(self) -> None:
         """Leaves the readers to the process that has forked this one."""
@@ -187,6 +191,7 @@ class Follower:
             # The workers have written the cache since the master got its value.
             self._master_reader, parent._reader, self._known_version = parent._reader, None, 0
         elif parent._reader_is_stale and time.time() - parent._last_current < OUTAGE_MEMORY:
+            self._expects_outage = True
             self._first_read_limit = now() + FIRST_READ_TIMEOUT_IN_OUTAGE  # or else each short job would wait for seconds
         since = self._value.stale.since if self._value.stale else parent._last_current
         parent._release()
@@ -233,7 +238,9 @@ class Follower:
             self.close(orderly=True)
         while True:
             if self.phase is Phase.FOLLOWING:
+                self._handling_since = time.time()
                 self._value.announce_staleness()
+                self._handling_since = None
             fields = reader.receive()
             if self.phase is not Phase.CLOSED:
                 self._handling_since = time.time() if fields[0] in ("validate", "apply") else None

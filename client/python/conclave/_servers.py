@@ -15,6 +15,7 @@ UWSGI_SIGNALS = range(255, -1, -1)  # uwsgidecorators takes the lowest free numb
 
 _prepared_masters: set[int] = set()
 _timer_signals: list[int] = []
+_gunicorn_workers: set[int] = set()
 
 
 def uwsgi() -> Any:  # noqa: ANN401 (a module without types)
@@ -79,6 +80,11 @@ def _is_gunicorn_function(frame: FrameType, name: str) -> bool:
     return frame.f_code.co_name == name and frame.f_globals.get("__name__", "").startswith("gunicorn.")
 
 
+def is_gunicorn_worker() -> bool:
+    """Returns true in a worker that has inherited a configuration from gunicorn's master."""
+    return os.getpid() in _gunicorn_workers
+
+
 def is_gunicorn_timeout(caller: FrameType | None) -> bool:
     """Returns true if the caller aborts a worker that has hung. The worker may catch that exit, and then exit with status 0."""
     return caller is not None and _is_gunicorn_function(caller, "handle_abort")
@@ -97,6 +103,7 @@ def call_before_gunicorn_worker_runs(forker: FrameType | None, function: Callabl
         return
     if worker is None or getattr(worker, "booted", True):  # a running worker forks a process of its own
         return
+    _gunicorn_workers.add(os.getpid())
     plain_run = worker.run
 
     def run() -> None:

@@ -73,13 +73,16 @@ class StopRecord:
         self._actions = _Actions()
         self._file: int | None = None
         self._handlers: dict[int, int] = {}  # the address of faulthandler's function for each recorded signal
-        self._lock = threading.Lock()
+        self._lock = threading.RLock()  # a signal handler may fork
+        self._is_fatal = False  # SIGTERM is recorded on top of its default action
+        self._suspended = False
 
     def record_fatal_sigterm(self) -> bool:
         """Records SIGTERM if it would kill the process. Returns true if it is recorded. Raises OSError."""
         with self._lock:
             if self._actions.get(signal.SIGTERM) == signal.SIG_DFL and os.getpid() != 1:  # the kernel drops it for process 1
                 self._register(signal.SIGTERM)
+                self._is_fatal = True
             return self._is_recorded(signal.SIGTERM)
 
     def record_handled(self, number: int) -> None:
@@ -87,13 +90,29 @@ class StopRecord:
         with self._lock:
             if self._actions.get(number) not in (signal.SIG_DFL, signal.SIG_IGN) and not self._is_recorded(number):
                 self._register(number)
+                self._is_fatal = self._is_fatal and number != signal.SIGTERM
+
+    def suspend(self) -> None:
+        """Restores the default action during a fork, so that a SIGTERM for the new process is not recorded as its parent's."""
+        with self._lock:
+            if self._is_fatal and self._is_recorded(signal.SIGTERM):
+                self._unregister(signal.SIGTERM)
+                self._suspended = True
+
+    def resume(self) -> None:
+        """Undoes `suspend`."""
+        with self._lock:
+            if self._suspended:
+                self._suspended = False
+                self.record_fatal_sigterm()
 
     def abandon(self) -> None:
         """Restores the signals in a forked process, whose end says nothing about its parent."""
         for number in list(self._handlers):
             self._unregister(number)
         if self._file is not None:
-            os.close(self._file)
+            with contextlib.suppress(OSError):  # a daemon closes all descriptors
+                os.close(self._file)
 
     def spawn_watched(self, command: Sequence[str], environment: Mapping[str, str], files: list[tuple[object, ...]], service_end: int) -> tuple[int, int]:
         """Starts the command under a watcher. Returns the watcher's process ID, and a descriptor whose closing ends it. Raises OSError."""
@@ -157,18 +176,14 @@ def abandon_inherited() -> None:
             record.abandon()
 
 
-_forking = threading.local()
+def _before_fork() -> None:
+    if record := _records.get(os.getpid()):
+        record.suspend()
 
 
-def _block_during_fork() -> None:
-    """Keeps a SIGTERM for the new process from being recorded as its parent's."""
-    _forking.unblocks = bool(_records) and signal.SIGTERM not in signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
+def _after_fork_in_parent() -> None:
+    if record := _records.get(os.getpid()):
+        record.resume()
 
 
-def _unblock_after_fork() -> None:
-    abandon_inherited()
-    if getattr(_forking, "unblocks", False):
-        signal.pthread_sigmask(signal.SIG_UNBLOCK, [signal.SIGTERM])
-
-
-os.register_at_fork(before=_block_during_fork, after_in_parent=_unblock_after_fork, after_in_child=_unblock_after_fork)
+os.register_at_fork(before=_before_fork, after_in_parent=_after_fork_in_parent, after_in_child=abandon_inherited)
