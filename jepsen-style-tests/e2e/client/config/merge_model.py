@@ -131,10 +131,11 @@ class Run:
     def apply(self, *flags: str) -> None:
         files = values_of(self.commits[-1][1])
         before = self.read_store()
+        rollouts = self.tool.run("get", "--prefix", "config.stage/", "--keys-only")
         status, output = self.command("apply", str(self.repository), *flags)
         after = self.read_store()
         for place in PLACES:
-            waits = before[0] != before[1] and f"abandon it with `conclavectl config rollback {name_of(place)}`" in output
+            waits = f"config.stage/{name_of(place)}" in rollouts and f"abandon it with `conclavectl config rollback {name_of(place)}`" in output
             for value in {values[place] for values in after} - {values[place] for values in before}:
                 assert value == files[place], f"{place} has {value}, which is not the value of its file"
                 assert "--overwrite" in flags or place in self.unapplied or (place, value) not in self.withdrawn, f"the withdrawn {value} is back at {place}"
@@ -145,7 +146,7 @@ class Run:
                 assert name_of(place) in self.touched, f"{place} does not follow git, although no person has changed it"
                 assert f"{place[0]} keeps the store's value" in output or f"{place[0]} stays" in output, f"{place} differs from its file in silence"
         if status == 1:
-            assert self.touched or before[0] != before[1], "the job has failed, although no person has changed anything and no rollout runs"
+            assert self.touched or rollouts, "the job has failed, although no person has changed anything and no rollout runs"
         else:
             self.newest_applied = len(self.commits) - 1
         self.seen.update(word for word in ("keeps the store's", "since the last apply", "rolled out in stages", "is being rolled out") if word in output)
