@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <utility>
+#include <vector>
 
 #include "client/core/key_calls.h"
 #include "client/core/patience.h"
@@ -48,6 +49,30 @@ void Reporter::Report(std::string text, bool may_wait) {
   state_->changed.Set();
 }
 
+Co<absl::Status> Reporter::Write(Core& core, State& state, std::string key, std::string text) {
+  bool may_read = true;  // a role that was made by hand may only write its reports
+  while (true) {
+    Txn txn;
+    txn.Then(PutOp(key, text, {.lease = state.lease->id()}));
+    // A paused member may deliver an attempt after the next report, which it must not replace.
+    if (may_read) {
+      txn.If(Compare(key, Field::kModRevision, Relation::kEqual, state.key_revision));
+      txn.Else(GetOp(key));
+    }
+    Co<absl::StatusOr<TxnResult>> commit =
+        Commit(core, std::move(txn), core::Repeat::kFreely, core::kRepeatedCall);
+    const absl::StatusOr<TxnResult> done = co_await commit;
+    if (absl::IsPermissionDenied(done.status()) && std::exchange(may_read, false)) continue;
+    if (!done.ok()) co_return done.status();
+    if (done->succeeded) {
+      state.key_revision = done->revision;
+      co_return absl::OkStatus();
+    }
+    const std::vector<KeyValue>& found = std::get<Listing>(done->results.front()).pairs;
+    state.key_revision = found.empty() ? 0 : found.front().mod_revision;
+  }
+}
+
 Co<absl::Status> Reporter::Send(Core& core, State& state) {
   if (state.lease == nullptr || state.lease->state() == SessionState::kLost) {
     Co<absl::StatusOr<std::shared_ptr<Lease>>> grant =
@@ -55,17 +80,13 @@ Co<absl::Status> Reporter::Send(Core& core, State& state) {
     absl::StatusOr<std::shared_ptr<Lease>> lease = co_await grant;
     if (!lease.ok()) co_return lease.status();
     state.lease = *std::move(lease);
+    state.key_revision = 0;
   }
   const std::int64_t number = state.number;
-  const std::int64_t lease = state.lease->id();
-  const std::string key = state.prefix + fmt::format("{:x}", lease);
-  // The same as often as it is repeated.
-  Txn txn;
-  txn.Then(PutOp(key, WithHost(state.text, state.origin), {.lease = lease}));
-  Co<absl::StatusOr<TxnResult>> commit =
-      Commit(core, std::move(txn), core::Repeat::kFreely, core::kRepeatedCall);
-  const absl::StatusOr<TxnResult> done = co_await commit;
-  if (!done.ok()) co_return done.status();
+  const std::string key = state.prefix + fmt::format("{:x}", state.lease->id());
+  Co<absl::Status> write = Write(core, state, key, WithHost(state.text, state.origin));
+  const absl::Status written = co_await write;
+  if (!written.ok()) co_return written;
   if (state.name_check == nullptr || state.name_check->own_key() != key) {
     state.name_check = std::make_unique<NameCheck>(&core, state.prefix, state.origin, key,
                                                    state.lease->ttl(), state.on_name_checked);

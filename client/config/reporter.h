@@ -49,11 +49,13 @@ class Reporter {
     std::int64_t number = 0;  // of reports
     std::int64_t stored = 0;  // the last one that the store has
     std::shared_ptr<core::Lease> lease;
+    std::int64_t key_revision = 0;  // the last known mod_revision of the lease's key
     core::Signal changed;
     core::Signal sent;
   };
 
   static Co<void> Run(core::Core& core, std::shared_ptr<State> state);
+  static Co<absl::Status> Write(core::Core& core, State& state, std::string key, std::string text);
   static Co<absl::Status> Send(core::Core& core, State& state);
 
   core::Core* const core_;

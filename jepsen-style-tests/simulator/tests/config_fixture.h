@@ -21,6 +21,7 @@ inline constexpr char kCheckout[] = "checkout";
 
 class ConfigTest : public RecipeTest {
  protected:
+  using RecipeTest::RecipeTest;
   using Options = conclave::ConfigOptions<json>;
 
   // Config::Open waits for a thread, which the simulator does not have.

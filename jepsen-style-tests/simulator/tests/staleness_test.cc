@@ -12,6 +12,8 @@ namespace {
 
 class StalenessTest : public ConfigTest {
  protected:
+  using ConfigTest::ConfigTest;
+
   // Opens a reader that rejects 0. With a position, it knows only that member.
   void Follow(std::optional<size_t> member = std::nullopt) {
     Publish({{kCheckout, "1"}});
@@ -112,6 +114,38 @@ TEST_F(StalenessTest, ElectionsAndRestartsOfMembersLeaveItCurrent) {
     Run(Seconds(10));
   }
   ExpectQuietAndFollowing();
+}
+
+// The store remembers only the last request ID, so it does not recognize a repeated call.
+class LateReportTest : public StalenessTest {
+ protected:
+  LateReportTest() : StalenessTest(/*seed=*/1, Forgetful()) {}
+
+  static WorldOptions Forgetful() {
+    WorldOptions options;
+    options.member.store.results.results_max = 1;
+    return options;
+  }
+};
+
+TEST_F(LateReportTest, AReportThatArrivesLateReplacesNoNewerOne) {
+  Follow();
+  const End leader = world().member(Leader()).end();
+  Cut(leader, process("a").end());  // so that the reader writes through a follower
+  Run(Seconds(20));
+  for (size_t round = 0; round < 2 * world().size(); ++round) {
+    // The follower's copy is held up, and the client repeats the call on the other follower.
+    const Instant until = Instant(Duration(world().NowNs())) + Seconds(3);
+    const End member = world().member(round % world().size()).end();
+    world().network().Clog(member, leader, until);
+    config_->ReportFailing("old");
+    Run(Milliseconds(1500));
+    config_->ReportFailing("new");
+    Run(Seconds(8));
+    const auto instances = Await(store().Instances(kCheckout));
+    ASSERT_TRUE(instances.ok() && instances->size() == 1);
+    EXPECT_EQ(instances->front().reason, "new") << "in round " << round;
+  }
 }
 
 TEST_F(StalenessTest, AShortRestartOfItsOnlyMemberLeavesItCurrent) {
