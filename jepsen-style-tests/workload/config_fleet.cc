@@ -125,6 +125,8 @@ void ConfigFleet::Stop(std::size_t machine) {
 
 void ConfigFleet::RecycleWorker(std::size_t machine) {
   Machine& host = machines_[machine];
+  // A server recycles a worker only after it has started.
+  if (host.worker != nullptr && host.worker->service->value() == 0) return;
   if (host.newest != nullptr) Exit(std::exchange(host.worker, Launch(machine, host.name)));
 }
 
