@@ -158,7 +158,9 @@ Co<void> Conductor::FollowReports(Conductor& self, std::int64_t since) {
     }
     if (!present.ok()) {
       // The beginning is compacted, so the current reports must be enough.
-      if (absl::IsOutOfRange(present.status())) since = 0;
+      if (absl::IsOutOfRange(present.status()) && since != 0) {
+        self.tally_.SetCompacted(std::exchange(since, 0));
+      }
       co_await SleepOn(host.lane(), host.PauseAfter(present.status()));
       continue;
     }

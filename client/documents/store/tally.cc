@@ -407,11 +407,17 @@ std::vector<StageCandidate> Tally::Candidates(const Stage& stage) const {
     // An instance that the version has broken gets no replacement.
     if (report.state == "failing" && !failed_.contains(report.name)) candidate.healthy = false;
   }
+  // An instance of the stage that is gone may have exited with the version, in compacted history.
+  const bool exit_unseen =
+      compacted_since_ != 0 && std::ranges::any_of(stage.include, [&](const std::string& name) {
+        return !lives_.contains(name) && !tried_.contains(name);
+      });
   std::vector<StageCandidate> candidates;
   candidates.reserve(by_name.size());
   for (auto& [name, candidate] : by_name) {
     const std::int64_t started = lives_.at(name).started;
-    candidate.spared = exits_.IsSurvivor(started) && !tried_.contains(name);
+    const bool survivor = exits_.IsSurvivor(started) || (exit_unseen && started < compacted_since_);
+    candidate.spared = survivor && !tried_.contains(name);
     // A threshold for the preferred instance would admit all instances with lower places.
     if (candidate.obeys_names) candidate.preference = exits_.Preference(started);
     candidates.push_back(std::move(candidate));

@@ -46,6 +46,9 @@ class Tally {
   // show how long a process has run.
   void SetReplayedUntil(std::int64_t revision) { replayed_until_ = revision; }
 
+  // Records that the reports since the start of the rollout, at `began`, cannot be replayed.
+  void SetCompacted(std::int64_t began) { compacted_since_ = began; }
+
   // Returns the layers of all readers so far, also of those that have gone.
   const std::set<LayerList>& layer_lists() const { return layer_lists_; }
   // Takes the result of ReachOf. Trouble, EvidenceFor and Candidates need it for all layer_lists().
@@ -135,6 +138,7 @@ class Tally {
   std::string name_;
   std::int64_t version_;
   std::int64_t revision_ = 0;
+  std::int64_t compacted_since_ = 0;
   std::int64_t replayed_until_ = 0;
   std::map<std::string, Entry> reports_;  // by key
   std::map<std::string, Life> lives_;     // by instance name

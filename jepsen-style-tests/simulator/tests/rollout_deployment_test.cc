@@ -211,6 +211,23 @@ TEST_P(RolloutDeploymentTest, RecycledWorkersDoNotDelayIt) {
   EXPECT_EQ(Outcome(), "");
 }
 
+TEST_P(RolloutDeploymentTest, AfterACompactionANewControllerStillSparesTheLastInstance) {
+  Begin({.machines = 2});
+  StopCanaries();
+  const conclave::Client admin = client("admin");
+  const auto put = Await(admin.Put("other", "key"));
+  ASSERT_TRUE(put.ok());
+  etcdserverpb::CompactionRequest compaction;
+  compaction.set_revision(put->revision);
+  ASSERT_TRUE(Await(admin.Call("/etcdserverpb.KV/Compact", compaction.SerializeAsString())).ok());
+  Conduct();
+  EXPECT_THAT(Outcome(), HasSubstr("has stopped"));
+  EXPECT_EQ(fleet_->Reached(), 1U);
+  Deploy(Order::kSurge);
+  Conduct();
+  EXPECT_EQ(Outcome(), "");
+}
+
 TEST_P(RolloutDeploymentTest, OverlappingWorkersOfOneNameBakeItTogether) {
   Begin({.machines = 1});
   for (int worker = 0; worker < 5; ++worker) {
