@@ -4,11 +4,11 @@ import itertools
 import os
 import signal
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 
 from cluster import interceptor
 from cluster.binary import Binary
-from cluster.links import CLIENTS, RELAY, ClientProgram, Impact, Links, MemberUse
+from cluster.links import CLIENTS, RELAY, ClientProgram, Impact, Links, MemberUse, Request, Sprung
 from cluster.member import Member
 from cluster.power_loss import roll_back
 from cluster.preload import LIBRARY, Preload
@@ -30,6 +30,7 @@ LINK_FAULTS = (
     "disconnect_program",
     "lose_program_answers",
     "partition_program",
+    "blackhole_program",
 )
 DISK_FAULTS = ("slow_disk", "full_disk", "fail_disk")
 CLOCK_FAULTS = ("set_clock",)
@@ -198,6 +199,11 @@ class Faults:
         """Cuts the program off from the tracked programs without this fault, at the ports of `forward_program`."""
         self._change_program("partition_program", program, begins, "is cut off from its peers", "partitioned")
 
+    def blackhole_program(self, program: ClientProgram) -> None:
+        """The program's present connections to members die silently for good, as after a firewall has dropped its state. Only timeouts
+        and TCP keepalive detect that. New connections work. If it has no connection, the next one dies if it comes within 2 s."""
+        self._relay("blackhole_program").blackhole(program)
+
     def use_of(self, program: str) -> MemberUse:
         """Returns the members that the tracked program of this name has used."""
         return self._relay("cut_program").use_of(program)
@@ -221,6 +227,32 @@ class Faults:
         for source, target in ((a, b),) if one_way else ((a, b), (b, a)):
             self._relay(fault).change(source, target, **faults)
             self._in_force[*faults, source, target] = f"{source} -> {target} {how}"
+
+    # ---- Requests of programs. ----
+
+    def observe_requests(self) -> None:
+        """Decodes the new connections from tracked programs to members, which `take_requests` and `set_trap` need."""
+        self._relay("cut_program").observe()
+
+    def take_requests(self) -> list[Request]:
+        """Returns the requests that were answered since the last call, at most the first 100,000."""
+        return self._relay("cut_program").take_requests()
+
+    def set_trap(self, programs: Sequence[str], pattern: str, action: str, changed: bool = False) -> None:
+        """Injects a fault at the first request of these programs whose whole name matches the pattern, where `*` is any characters.
+
+        "hold-request" keeps the request from the member, and "hold-answer" keeps the answer from the program. Both cut the program off
+        until `clear_trap`. "lose-answer" discards the answer and resets its connection. With `changed`, only an answer that shows a
+        change springs the trap. Replaces the previous trap. Raises OSError for an unknown action."""
+        self._relay("cut_program").set_trap(programs, pattern, action, changed)
+
+    def sprung_trap(self) -> Sprung | None:
+        """Returns the request that has sprung the trap, until the trap is cleared. Does not block."""
+        return self._relay("cut_program").sprung_trap()
+
+    def clear_trap(self) -> None:
+        """Removes the trap and delivers the bytes that it has held, even if the program has closed the connection."""
+        self._relay("cut_program").clear_trap()
 
     # ---- Disks and clocks. They stay as they are when the member is killed and started again. ----
 

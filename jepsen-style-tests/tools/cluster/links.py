@@ -7,7 +7,7 @@ import functools
 import json
 import subprocess
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Any, Protocol
 
 from cluster.member import Member
@@ -54,6 +54,28 @@ class Impact:
     lost_answers: bool
     unanswered: bytes  # the first bytes that it sent on connections that lost answers
     partitioned: bool = False
+    blackholed: bool = False  # a connection died silently
+
+
+@dataclasses.dataclass(frozen=True)
+class Request:
+    """An answered request of a tracked program."""
+
+    program: str
+    at: float  # when the relay saw the answer, by time.monotonic()
+    name: str  # the method, then a space and the key if it has one
+    writes: bool  # it can change keys
+    changed: bool  # its answer shows that it did
+    revision: int  # at which its answer proves that it put a key, or 0
+    is_lost: bool  # the relay discarded the answer
+
+
+@dataclasses.dataclass(frozen=True)
+class Sprung:
+    """The request that has sprung the trap."""
+
+    program: str
+    name: str
 
 
 class Links:
@@ -133,7 +155,34 @@ class Links:
     def take_impact(self, program: str) -> Impact:
         """Returns what the program's faults have done since the last call."""
         said = self._tell({"do": "take_impact", "name": program})
-        return Impact(said["cut"], said["disconnected"], said["lost_answers"], base64.b64decode(said["unanswered"]), said["partitioned"])
+        unanswered = base64.b64decode(said["unanswered"])
+        return Impact(said["cut"], said["disconnected"], said["lost_answers"], unanswered, said["partitioned"], said["blackholed"])
+
+    def blackhole(self, program: ClientProgram) -> None:
+        """Makes the program's present connections die silently, or else its next one."""
+        self.set_session(program.name, program.pid)
+        self._tell({"do": "blackhole", "name": program.name})
+
+    def observe(self) -> None:
+        """Decodes the new connections of tracked programs."""
+        self._tell({"do": "observe"})
+
+    def take_requests(self) -> list[Request]:
+        """Returns the requests that were answered since the last call."""
+        return [Request(*fields) for fields in self._tell({"do": "take_requests"})["requests"]]
+
+    def set_trap(self, programs: Sequence[str], pattern: str, action: str, changed: bool) -> None:
+        """Replaces the trap. Raises OSError for an unknown action."""
+        self._tell({"do": "set_trap", "programs": list(programs), "pattern": pattern, "action": action, "changed": changed})
+
+    def sprung_trap(self) -> Sprung | None:
+        """Returns the request that has sprung the trap, if there is one."""
+        fields = self._tell({"do": "sprung_trap"})["sprung"]
+        return None if fields is None else Sprung(*fields)
+
+    def clear_trap(self) -> None:
+        """Removes the trap and delivers the bytes that it has held."""
+        self._tell({"do": "clear_trap"})
 
     def use_of(self, program: str) -> MemberUse:
         """Returns the members that the program has used since its session was set."""
@@ -145,7 +194,7 @@ class Links:
         self._tell({"do": "reset", "member": member})
 
     def heal(self) -> None:
-        """Makes all links whole, and ends the faults of programs."""
+        """Makes all links whole, ends the faults of programs, and clears the trap."""
         self._program_faults.clear()
         self._tell({"do": "heal"})
 

@@ -1,6 +1,8 @@
 #include "jepsen-style-tests/tools/links/commands.h"
 
+#include <chrono>
 #include <cstdint>
+#include <map>
 #include <utility>
 
 #include "absl/status/status.h"
@@ -47,7 +49,33 @@ void TakeImpact(const json& command, Relay* relay, json* answer) {
   (*answer)["disconnected"] = impact.disconnected;
   (*answer)["lost_answers"] = impact.lost_answers;
   (*answer)["partitioned"] = impact.partitioned;
+  (*answer)["blackholed"] = impact.blackholed;
   (*answer)["unanswered"] = absl::Base64Escape(impact.unanswered);
+}
+
+void TakeRequests(Relay* relay, json* answer) {
+  json& requests = (*answer)["requests"] = json::array();
+  for (const auto& [program, at, call, is_lost] : relay->TakeCalls()) {
+    const double seconds = std::chrono::duration<double>(at.time_since_epoch()).count();
+    requests.push_back(json::array(
+        {program, seconds, call.name, call.writes, call.changed, call.revision, is_lost}));
+  }
+}
+
+absl::Status SetTrap(const json& command, Relay* relay) {
+  using enum Trap::Action;
+  const std::map<std::string, Trap::Action> actions = {
+      {"hold-request", kHoldRequest}, {"hold-answer", kHoldAnswer}, {"lose-answer", kLoseAnswer}};
+  const std::string action = command.at("action");
+  if (!actions.contains(action)) {
+    return absl::InvalidArgumentError(
+        fmt::format("unknown action \"{}\": use hold-request, hold-answer or lose-answer", action));
+  }
+  relay->SetTrap(Trap{.programs = command.at("programs"),
+                      .pattern = command.at("pattern"),
+                      .action = actions.at(action),
+                      .needs_change = command.value("changed", false)});
+  return absl::OkStatus();
 }
 
 absl::Status Change(const json& command, Relay* relay) {
@@ -71,6 +99,7 @@ absl::Status Run(const json& command, Relay* relay, json* answer) {
   const std::string what = command.at("do");
   if (what == "add") return Add(command, relay);
   if (what == "link") return Change(command, relay);
+  if (what == "set_trap") return SetTrap(command, relay);
   if (what == "process") {
     relay->SetProcess(command.at("member"), command.at("pid"));
   } else if (what == "program") {
@@ -83,6 +112,17 @@ absl::Status Run(const json& command, Relay* relay, json* answer) {
     TakeImpact(command, relay, answer);
   } else if (what == "use") {
     ReportUse(command, relay, answer);
+  } else if (what == "blackhole") {
+    relay->Blackhole(command.at("name"));
+  } else if (what == "observe") {
+    relay->Observe();
+  } else if (what == "take_requests") {
+    TakeRequests(relay, answer);
+  } else if (what == "sprung_trap") {
+    const std::optional<SprungTrap>& sprung = relay->sprung_trap();
+    (*answer)["sprung"] = sprung ? json::array({sprung->program, sprung->name}) : json();
+  } else if (what == "clear_trap") {
+    relay->SetTrap(std::nullopt);
   } else if (what == "reset") {
     relay->Reset(command.at("member"));
   } else if (what == "heal") {

@@ -13,10 +13,21 @@
 //     also "disconnected", "loses_answers" and "partitioned"; what is left out is false. See
 //     Relay::SetProgram
 // {"do":"take_impact","name":"worker-1"}
-//     answers with "cut", "disconnected", "lost_answers", "partitioned" and, in base64,
-//     "unanswered". See Relay::TakeImpact
+//     answers with "cut", "disconnected", "lost_answers", "partitioned", "blackholed" and, in
+//     base64, "unanswered". See Relay::TakeImpact
 // {"do":"use","name":"worker-1"}
 //     answers with "latest" and, by member, "unused_ms". See Relay::UseOf
+// {"do":"blackhole","name":"worker-1"}
+//     see Relay::Blackhole
+// {"do":"observe"}
+//     see Relay::Observe
+// {"do":"take_requests"}
+//     answers with "requests", each [program, seconds, name, writes, changed, revision, is_lost]
+// {"do":"set_trap","programs":["worker-1"],"pattern":"Put *","action":"hold-answer"}
+//     also "changed". The other actions are "hold-request" and "lose-answer". See Trap
+// {"do":"sprung_trap"}
+//     answers with "sprung", which is null or [program, name]
+// {"do":"clear_trap"}
 // {"do":"reset","member":"m0"}
 // {"do":"heal"}
 #pragma once

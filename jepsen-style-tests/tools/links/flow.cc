@@ -1,14 +1,13 @@
 #include "jepsen-style-tests/tools/links/flow.h"
 
-#include <sys/socket.h>
-
 #include <algorithm>
 #include <cerrno>
 #include <utility>
 
 namespace conclave::links {
 
-Flow::Flow(server::EventLoop* loop, int source, int sink, Link* link, Random* random, Filter filter)
+Flow::Flow(server::EventLoop* loop, const Socket* source, const Socket* sink, Link* link,
+           Random* random, Filter filter)
     : loop_(loop),
       source_(source),
       sink_(sink),
@@ -17,18 +16,22 @@ Flow::Flow(server::EventLoop* loop, int source, int sink, Link* link, Random* ra
       filter_(std::move(filter)) {}
 
 bool Flow::WantsInput() const {
-  return !over_ && !input_ended_ && !IsCut() && buffered_bytes_ < link_->BufferedBytesMax();
+  const bool has_space = buffered_bytes_ < link_->BufferedBytesMax() || IsAtLimit();
+  return !over_ && !input_ended_ && !IsCut() && has_space;
 }
 
+void Flow::PassUntil(uint64_t offset) { limit_ = std::max(offset, std::min(limit_, received_)); }
+
 Instant Flow::NextArrival() const {
-  const bool waits = over_ || blocked_ || pieces_.empty() || IsCut();
+  const bool waits = over_ || blocked_ || pieces_.empty() || IsCut() || IsAtLimit();
   return waits ? kNever : pieces_.front().arrival;
 }
 
 void Flow::Read() {
   char* const buffer = loop_->read_buffer();
-  const size_t most = std::min(server::EventLoop::kReadBufferSize, link_->PieceBytesMax());
-  const ssize_t got = ::recv(source_, buffer, most, 0);
+  // The rest of a TLS record that was read in part would not make the socket readable.
+  const size_t piece = source_->tls != nullptr ? SIZE_MAX : link_->PieceBytesMax();
+  const ssize_t got = source_->Receive(buffer, std::min(server::EventLoop::kReadBufferSize, piece));
   if (got < 0 && (errno == EAGAIN || errno == EINTR)) return;
   if (got <= 0) {
     input_ended_ = true;
@@ -38,6 +41,7 @@ void Flow::Read() {
   }
   std::string_view bytes = filter_(std::string_view(buffer, static_cast<size_t>(got)));
   if (bytes.empty()) return;
+  received_ += bytes.size();
   // The usual case, and the cheap one: nothing is kept here.
   if (pieces_.empty() && link_->IsWhole()) bytes.remove_prefix(Send(bytes));
   if (!bytes.empty() && !over_) Add(bytes);
@@ -61,13 +65,13 @@ void Flow::Deliver() {
     const std::string_view bytes = pieces_.front().bytes;
     if (bytes.empty()) {
       over_ = true;
-      if (!was_reset_) ::shutdown(sink_, SHUT_WR);
+      if (!was_reset_) sink_->EndOutput();
       return;
     }
     const size_t sent = Send(bytes.substr(sent_));
     sent_ += sent;
     buffered_bytes_ -= sent;
-    if (blocked_ || over_) return;
+    if (blocked_ || over_ || (sent_ < bytes.size() && IsAtLimit())) return;
     if (sent_ < bytes.size()) continue;
     sent_ = 0;
     pieces_.pop_front();
@@ -75,8 +79,11 @@ void Flow::Deliver() {
 }
 
 size_t Flow::Send(std::string_view bytes) {
-  const ssize_t sent = ::send(sink_, bytes.data(), bytes.size(), MSG_NOSIGNAL);
+  if (IsAtLimit()) return 0;
+  if (!input_ended_) bytes = bytes.substr(0, limit_ - delivered_);
+  const ssize_t sent = sink_->Send(bytes);
   if (sent >= 0) {
+    delivered_ += static_cast<size_t>(sent);
     blocked_ = static_cast<size_t>(sent) < bytes.size();
     return static_cast<size_t>(sent);
   }

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <deque>
 #include <string>
 #include <string_view>
@@ -13,6 +14,7 @@
 #include "base/random.h"
 #include "base/time.h"
 #include "jepsen-style-tests/tools/links/link.h"
+#include "jepsen-style-tests/tools/links/socket.h"
 
 namespace conclave::links {
 
@@ -21,11 +23,15 @@ class Flow {
   // Gets all input, and returns the part to pass on.
   using Filter = absl::AnyInvocable<std::string_view(std::string_view)>;
 
-  // The sockets are nonblocking; both, the link and `random` must outlive the flow.
-  Flow(server::EventLoop* loop, int source, int sink, Link* link, Random* random, Filter filter);
+  // The sockets, the link and `random` must outlive the flow.
+  Flow(server::EventLoop* loop, const Socket* source, const Socket* sink, Link* link,
+       Random* random, Filter filter);
 
   // Cuts this flow alone, whatever the state of its link.
   void SetCut(bool cut) { cut_ = cut; }
+  // Keeps the bytes from this offset on, unless they were free to pass before. The end of the input
+  // releases them.
+  void PassUntil(uint64_t offset);
   // Passes the end of the input on as a reset.
   void EndWithReset() { was_reset_ = true; }
 
@@ -55,13 +61,14 @@ class Flow {
   };
 
   bool IsCut() const { return cut_ || link_->faults().cut; }
+  bool IsAtLimit() const { return delivered_ >= limit_ && !input_ended_; }
   void Add(std::string_view bytes);
   // How much of it the sink has taken.
   size_t Send(std::string_view bytes);
 
   server::EventLoop* const loop_;
-  const int source_;
-  const int sink_;
+  const Socket* const source_;
+  const Socket* const sink_;
   Link* const link_;
   Random* const random_;
   Filter filter_;
@@ -69,6 +76,9 @@ class Flow {
   std::deque<Piece> pieces_;
   size_t buffered_bytes_ = 0;
   size_t sent_ = 0;  // of the first piece
+  uint64_t received_ = 0;
+  uint64_t delivered_ = 0;
+  uint64_t limit_ = UINT64_MAX;  // see PassUntil
   bool input_ended_ = false;
   bool was_reset_ = false;
   bool blocked_ = false;

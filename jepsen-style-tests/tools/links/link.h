@@ -40,6 +40,7 @@ struct ProgramImpact {
   bool disconnected = false;  // a connection was reset
   bool lost_answers = false;  // bytes of a member were discarded
   bool partitioned = false;   // a connection with another program was silenced
+  bool blackholed = false;    // a connection died silently
   std::string unanswered;     // the first bytes that it sent on connections that lost answers
 };
 

@@ -14,6 +14,9 @@ namespace {
 // The first discarded bytes may be no answer but an acknowledgement or a session ticket, so the
 // member gets this long to execute the request before the connection is reset.
 constexpr Duration kResetAfterLoss = Milliseconds(300);
+// A client may have cancelled a held request or closed its connection. The member gets this long to
+// answer the request before it learns that, because it might not execute the request otherwise.
+constexpr Duration kHeadStartOfHeldRequest = Milliseconds(300);
 
 void AppendUnanswered(std::string_view bytes, std::string* to) {
   to->append(bytes.substr(0, ProgramImpact::kUnansweredBytesMax - to->size()));
@@ -21,32 +24,28 @@ void AppendUnanswered(std::string_view bytes, std::string* to) {
 
 }  // namespace
 
-void ResetOnClose(int socket) {
-  const linger at_once{.l_onoff = 1, .l_linger = 0};
-  ::setsockopt(socket, SOL_SOCKET, SO_LINGER, &at_once, sizeof(at_once));
-}
-
-Passage::End::End(Passage* passage, ScopedFd fd, Flow* from, Flow* to)
-    : passage_(passage), fd_(std::move(fd)), from_(from), to_(to) {
+Passage::End::End(Passage* passage, int fd, Flow* from, Flow* to)
+    : passage_(passage), fd_(fd), from_(from), to_(to) {
   const int on = 1;
-  ::setsockopt(fd_.get(), IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
+  ::setsockopt(fd_, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
 }
 
 Passage::End::~End() {
-  if (readable_ || writable_) passage_->loop_->Unwatch(fd_.get());
+  if (readable_ || writable_) passage_->loop_->Unwatch(fd_);
 }
 
 void Passage::End::UpdateWatch() {
-  const bool readable = from_->WantsInput();
+  const bool readable =
+      from_->WantsInput() && (from_ != &passage_->there_ || passage_->reads_client_at_ == kNever);
   const bool writable = to_->WantsOutput();
   if (readable == readable_ && writable == writable_) return;
   server::EventLoop* const loop = passage_->loop_;
   if (!readable && !writable) {
-    loop->Unwatch(fd_.get());
+    loop->Unwatch(fd_);
   } else if (!readable_ && !writable_) {
-    loop->Watch(fd_.get(), readable, writable, this);
+    loop->Watch(fd_, readable, writable, this);
   } else {
-    loop->ChangeWatch(fd_.get(), readable, writable);
+    loop->ChangeWatch(fd_, readable, writable);
   }
   readable_ = readable;
   writable_ = writable;
@@ -56,36 +55,72 @@ void Passage::End::OnReady(server::IoEvents events) {
   // A failure is found by whichever call is wanted anyway.
   if (writable_ && (events.writable || events.failed)) to_->Deliver();
   if (readable_ && (events.readable || events.failed)) from_->Read();
+  const bool has_sprung = std::exchange(passage_->has_just_sprung_, false);
+  if (has_sprung) from_->Deliver();
   passage_->Update();
+  if (has_sprung) passage_->sprung_();
 }
 
-Passage::Passage(server::EventLoop* loop, ScopedFd dialling, ScopedFd wanted, LinkPair links,
+Passage::Passage(server::EventLoop* loop, Socket dialling, Socket wanted, LinkPair links,
                  Protocol protocol, Random* random, absl::AnyInvocable<void()> ended)
     : loop_(loop),
       links_(links),
       protocol_(protocol),
       ended_(std::move(ended)),
-      there_(loop, dialling.get(), wanted.get(), links.there, random,
+      dialling_socket_(std::move(dialling)),
+      wanted_socket_(std::move(wanted)),
+      there_(loop, &dialling_socket_, &wanted_socket_, links.there, random,
              [this](std::string_view bytes) { return FilterRequests(bytes); }),
-      back_(loop, wanted.get(), dialling.get(), links.back, random,
-            [this](std::string_view bytes) { return FilterAnswers(bytes); }),
-      dialling_(this, std::move(dialling), &there_, &back_),
-      wanted_(this, std::move(wanted), &back_, &there_) {
+      back_(loop, &wanted_socket_, &dialling_socket_, links.back, random,
+            [this](std::string_view bytes) {
+              const std::string_view passed = FilterAnswers(bytes);
+              ShowToTap(Sender::kMember, bytes);
+              return passed;
+            }),
+      dialling_(this, dialling_socket_.fd.get(), &there_, &back_),
+      wanted_(this, wanted_socket_.fd.get(), &back_, &there_) {
   Update();
 }
 
 Passage::~Passage() {
   if (timer_ != 0) loop_->CancelTimer(timer_);
-  if (there_.was_reset()) ResetOnClose(wanted_.fd());
-  if (back_.was_reset()) ResetOnClose(dialling_.fd());
+  if (there_.was_reset()) ResetOnClose(wanted_socket_.fd.get());
+  if (back_.was_reset()) ResetOnClose(dialling_socket_.fd.get());
 }
 
 void Passage::ResetBothOnClose() {
-  ResetOnClose(dialling_.fd());
-  ResetOnClose(wanted_.fd());
+  ResetOnClose(dialling_socket_.fd.get());
+  ResetOnClose(wanted_socket_.fd.get());
+}
+
+void Passage::Observe(Tap tap, absl::AnyInvocable<void()> sprung) {
+  tap_.emplace(std::move(tap));
+  sprung_ = std::move(sprung);
+}
+
+void Passage::OnTrapCleared() {
+  there_.PassUntil(UINT64_MAX);
+  if (reset_at_ == kNever) back_.PassUntil(UINT64_MAX);
+  if (std::exchange(holds_request_, false)) {
+    reads_client_at_ = loop_->Now() + kHeadStartOfHeldRequest;
+  }
+}
+
+void Passage::ShowToTap(Sender sender, std::string_view bytes) {
+  if (!tap_.has_value()) return;
+  const bool is_member = sender == Sender::kMember;
+  const bool is_discarded = is_member && reset_at_ != kNever;
+  const Tap::Verdict verdict = tap_->Read(sender, bytes, loop_->Now(), is_discarded);
+  if (is_member && verdict.has_calls) reads_client_at_ = kNever;
+  (is_member ? back_ : there_).PassUntil(verdict.passes_until);
+  if (!verdict.sprung.has_value()) return;
+  has_just_sprung_ = true;
+  holds_request_ = verdict.sprung == Trap::Action::kHoldRequest;
+  if (verdict.sprung == Trap::Action::kLoseAnswer) reset_at_ = loop_->Now();
 }
 
 std::string_view Passage::FilterRequests(std::string_view bytes) {
+  ShowToTap(Sender::kClient, bytes);
   has_traffic_ = true;
   if (handshake_.has_value()) handshake_->OnClientBytes(bytes);
   if (impact_ != nullptr) AppendUnanswered(bytes, &requests_);
@@ -137,6 +172,7 @@ void Passage::OnFaultsChanged(const ProgramFaults& program, ProgramImpact* impac
 }
 
 void Passage::Update() {
+  if (reads_client_at_ <= loop_->Now()) reads_client_at_ = kNever;
   dialling_.UpdateWatch();
   wanted_.UpdateWatch();
   // A cut connection is silent, so the reset waits for the heal.
@@ -147,7 +183,8 @@ void Passage::Update() {
       resets || (there_.over() && back_.over()) || there_.was_reset() || back_.was_reset();
   if (over && ended_ != nullptr) std::exchange(ended_, nullptr)();
   const Instant next =
-      over ? kNever : std::min({there_.NextArrival(), back_.NextArrival(), reset_at});
+      over ? kNever
+           : std::min({there_.NextArrival(), back_.NextArrival(), reset_at, reads_client_at_});
   if (next == timer_at_) return;
   if (timer_ != 0) loop_->CancelTimer(std::exchange(timer_, 0));
   timer_at_ = next;

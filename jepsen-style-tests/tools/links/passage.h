@@ -2,6 +2,7 @@
 // flows between them both ways. Tests only; on its loop's lane.
 #pragma once
 
+#include <array>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -14,25 +15,31 @@
 #include "jepsen-style-tests/tools/links/flow.h"
 #include "jepsen-style-tests/tools/links/handshake.h"
 #include "jepsen-style-tests/tools/links/link.h"
+#include "jepsen-style-tests/tools/links/observer.h"
+#include "jepsen-style-tests/tools/links/socket.h"
 
 namespace conclave::links {
-
-// The next close of the socket tells the other end that the connection broke.
-void ResetOnClose(int socket);
 
 class Passage {
  public:
   // `ended` runs once, when neither direction has anything left to do; it must not destroy the
   // passage.
-  Passage(server::EventLoop* loop, ScopedFd dialling, ScopedFd wanted, LinkPair links,
+  Passage(server::EventLoop* loop, Socket dialling, Socket wanted, LinkPair links,
           Protocol protocol, Random* random, absl::AnyInvocable<void()> ended);
   ~Passage();
 
   // Applies the present faults of the links, and those of the program that dialled. Records the
   // answers that this program loses in `impact`, which may be null if it has no faults.
   void OnFaultsChanged(const ProgramFaults& program, ProgramImpact* impact);
+  // Shows all bytes to the tap, and obeys the trap. `sprung` runs when this connection has sprung
+  // it. To be called before any bytes have passed.
+  void Observe(Tap tap, absl::AnyInvocable<void()> sprung);
+  // Releases the bytes that the trap has kept. OnFaultsChanged must follow.
+  void OnTrapCleared();
   // Makes the destructor reset both sockets.
   void ResetBothOnClose();
+  // Returns the descriptors of both sockets.
+  std::array<int, 2> fds() const { return {dialling_socket_.fd.get(), wanted_socket_.fd.get()}; }
   // Returns when the member last sent bytes.
   Instant answered_at() const { return answered_at_; }
 
@@ -41,16 +48,15 @@ class Passage {
   // it watches, wanted or not, which would keep the relay busy while a link is cut.
   class End : private server::IoHandler {
    public:
-    End(Passage* passage, ScopedFd fd, Flow* from, Flow* to);
+    End(Passage* passage, int fd, Flow* from, Flow* to);
     ~End() override;
-    int fd() const { return fd_.get(); }
     void UpdateWatch();
 
    private:
     void OnReady(server::IoEvents events) override;
 
     Passage* const passage_;
-    const ScopedFd fd_;
+    const int fd_;
     Flow* const from_;  // takes what this end says
     Flow* const to_;    // brings it what the other one says
     bool readable_ = false;
@@ -59,6 +65,7 @@ class Passage {
 
   std::string_view FilterRequests(std::string_view bytes);
   std::string_view FilterAnswers(std::string_view bytes);
+  void ShowToTap(Sender sender, std::string_view bytes);
   void RecordLostAnswer();
   // After anything has happened: watches, waits for, and ends what is to be.
   void Update();
@@ -67,6 +74,8 @@ class Passage {
   const LinkPair links_;
   const Protocol protocol_;
   absl::AnyInvocable<void()> ended_;
+  const Socket dialling_socket_;
+  const Socket wanted_socket_;
   Flow there_;
   Flow back_;
   End dialling_;
@@ -81,6 +90,11 @@ class Passage {
   std::string requests_;                // sent meanwhile, and not yet in `impact_`
   std::optional<Handshake> handshake_;  // only if answers are lost from the first byte on
   Instant reset_at_ = kNever;           // set when the first bytes are discarded
+  std::optional<Tap> tap_;
+  absl::AnyInvocable<void()> sprung_;
+  bool has_just_sprung_ = false;
+  bool holds_request_ = false;
+  Instant reads_client_at_ = kNever;  // set while a released request waits for its answer
 };
 
 }  // namespace conclave::links

@@ -1,9 +1,11 @@
 #include "jepsen-style-tests/tools/links/relay.h"
 
+#include <fcntl.h>
 #include <netinet/tcp.h>
 #include <sys/socket.h>
 
 #include <algorithm>
+#include <set>
 #include <tuple>
 #include <utility>
 
@@ -16,6 +18,12 @@ constexpr Duration kConnectTimeout = Seconds(5);
 // waited for with patience: a connection taken for somebody else's would outlive a cut.
 constexpr Duration kAskAgainAfter = Milliseconds(10);
 constexpr int kAskedMax = 1000;
+// A connection is decoded from its first byte or never, so unknown clients wait this long at most
+// for the session of a program that restarts.
+constexpr Duration kRestartAwaitedFor = Seconds(1);
+constexpr Duration kBlackholeWaitsFor = Seconds(2);
+// Beyond this, the oldest are closed, which their other ends notice.
+constexpr size_t kDeadSocketsMax = 512;
 
 // Whether who dialled has given up since.
 bool HasHungUp(int socket) {
@@ -53,11 +61,16 @@ class Relay::Connection {
 
   void Begin(const std::string& from) {
     from_ = from;
+    if (program_ != nullptr && !IsToProgram() &&
+        relay_->loop_->Now() < program_->blackholes_until) {
+      return Blackhole();
+    }
     links_ = relay_->LinksBetween(from, IsToProgram() ? kClients : member_);
     OnFaultsChanged();
   }
 
   bool has_begun() const { return links_.there != nullptr; }
+  bool has_ended() const { return ended_ == nullptr; }
   bool Involves(const std::string& member) const { return member == member_ || member == from_; }
   bool IsOfUnknownPeer() const {
     return kind_ == PortKind::kForPeers && !has_begun() && ended_ != nullptr;
@@ -66,7 +79,10 @@ class Relay::Connection {
     return kind_ != PortKind::kForPeers && program_ == nullptr && ended_ != nullptr;
   }
   uint64_t InodeOfDialler() const { return InodeOfOtherEnd(dialling_fd_); }
-  void SetProgram(const std::string& name) { program_ = &relay_->programs_[name]; }
+  void SetProgram(const std::string& name) {
+    program_name_ = name;
+    program_ = &relay_->programs_[name];
+  }
   const std::string& member() const { return member_; }
   bool IsToProgram() const { return kind_ == PortKind::kForPrograms; }
   bool IsToMemberFrom(const Program* program) const {
@@ -77,10 +93,22 @@ class Relay::Connection {
   void Reset() {
     if (passage_.has_value()) passage_->ResetBothOnClose();
     if (dialling_.valid()) ResetOnClose(dialling_.get());
-    passage_.reset();
-    connector_.reset();
-    dialling_.Reset();
-    End();
+    Close();
+  }
+
+  void Blackhole() {
+    if (passage_.has_value()) {
+      for (const int socket : passage_->fds()) Bury(socket);
+    } else {
+      Bury(dialling_fd_);
+    }
+    program_->impact.blackholed = true;
+    program_->blackholes_until = Instant();
+    Close();
+  }
+
+  void OnTrapCleared() {
+    if (passage_.has_value()) passage_->OnTrapCleared();
   }
 
   void OnFaultsChanged() {
@@ -102,6 +130,21 @@ class Relay::Connection {
  private:
   ProgramImpact* impact() const { return program_ == nullptr ? nullptr : &program_->impact; }
 
+  void Close() {
+    passage_.reset();
+    connector_.reset();
+    dialling_.Reset();
+    End();
+  }
+
+  // Keeps the socket open and silent after its owner has closed it.
+  void Bury(int socket) {
+    DropAllPackets(socket);
+    std::deque<ScopedFd>& dead = relay_->dead_sockets_;
+    if (dead.size() >= kDeadSocketsMax) dead.pop_front();
+    dead.emplace_back(::fcntl(socket, F_DUPFD_CLOEXEC, 0));
+  }
+
   // Returns the faults of programs that affect this connection, and records their impact.
   ProgramFaults ApplyProgramFaults() {
     if (program_ == nullptr) return {};
@@ -114,7 +157,9 @@ class Relay::Connection {
     }
     program_->impact.cut |= program_->faults.cut;
     program_->impact.disconnected |= program_->faults.disconnected;
-    return program_->faults;
+    ProgramFaults faults = program_->faults;
+    faults.cut |= relay_->observer_.Holds(program_name_);
+    return faults;
   }
 
   void OnConnected(absl::StatusOr<ScopedFd> wanted) {
@@ -124,8 +169,12 @@ class Relay::Connection {
     }
     const Protocol protocol =
         kind_ == PortKind::kForZooKeeper ? Protocol::kZooKeeper : Protocol::kHttp;
-    passage_.emplace(relay_->loop_, std::move(dialling_), *std::move(wanted), links_, protocol,
-                     &relay_->random_, [this] { End(); });
+    passage_.emplace(relay_->loop_, Socket{std::move(dialling_)}, Socket{*std::move(wanted)},
+                     links_, protocol, &relay_->random_, [this] { End(); });
+    if (relay_->observes_ && IsToMemberFrom(program_) && program_ != nullptr) {
+      passage_->Observe(Tap(&relay_->observer_, program_name_, protocol),
+                        [relay = relay_] { relay->TellConnections(); });
+    }
     passage_->OnFaultsChanged(ApplyProgramFaults(), impact());
   }
 
@@ -146,6 +195,7 @@ class Relay::Connection {
   int asked_ = 0;
   std::string from_;
   Program* program_ = nullptr;  // that dialled
+  std::string program_name_;
   LinkPair links_;
   bool was_cut_ = false;
   std::unique_ptr<server::Connector> connector_;
@@ -154,7 +204,10 @@ class Relay::Connection {
 
 Relay::Relay(server::EventLoop* loop, uint64_t seed) : loop_(loop), random_(seed) {}
 
-Relay::~Relay() { loop_->CancelTimer(peer_search_); }
+Relay::~Relay() {
+  loop_->CancelTimer(peer_search_);
+  loop_->CancelTimer(restart_timer_);
+}
 
 absl::StatusOr<uint16_t> Relay::AddPort(PortKind kind, const std::string& member, uint16_t port,
                                         uint16_t listens_at, const std::string& client) {
@@ -207,27 +260,38 @@ void Relay::FindPeersAfter(Duration delay) {
   });
 }
 
+bool Relay::HasFaults(const std::string& program) {
+  return programs_[program].faults != ProgramFaults() || observer_.Holds(program);
+}
+
 void Relay::FindPrograms(bool of_all) {
-  const bool one_restarts = std::any_of(programs_.begin(), programs_.end(), [](const auto& one) {
-    return one.second.session == 0 && one.second.faults != ProgramFaults();
+  const bool one_restarts = std::any_of(programs_.begin(), programs_.end(), [&](const auto& one) {
+    return one.second.session == 0 &&
+           (HasFaults(one.first) || loop_->Now() < one.second.restart_awaited_until);
   });
   const bool has_partition = std::any_of(programs_.begin(), programs_.end(), [](const auto& one) {
     return one.second.faults.partitioned;
   });
   std::map<std::string, std::string> with_faults = clients_by_address_;
-  std::erase_if(with_faults, [this](const auto& one) {
-    return programs_[one.second].faults == ProgramFaults();
-  });
-  const std::map<uint64_t, std::string> sockets = program_sockets_.Find(with_faults);
+  std::erase_if(with_faults, [this](const auto& one) { return !HasFaults(one.second); });
+  std::vector<std::pair<Connection*, uint64_t>> unknown;  // with the inode of the dialler
+  std::set<uint64_t> inodes;
   for (auto& [id, connection] : connections_) {
     if (!connection->IsOfUnknownClient() || (connection->has_begun() && !of_all)) continue;
-    const auto found = sockets.empty() ? sockets.end() : sockets.find(connection->InodeOfDialler());
+    inodes.insert(unknown.emplace_back(connection.get(), connection->InodeOfDialler()).second);
+  }
+  inodes.erase(0);
+  const std::map<uint64_t, std::string> sockets =
+      program_sockets_.Find(std::move(inodes), with_faults, loop_->Now());
+  for (const auto& [connection, inode] : unknown) {
+    const auto found = sockets.find(inode);
     if (found != sockets.end()) {
       connection->SetProgram(found->second);
     } else if (has_partition && connection->IsToProgram() && connection->InodeOfDialler() == 0) {
       connection->Reset();  // its dialler has closed it, and may be on either side
     }
-    if (!connection->has_begun() && (found != sockets.end() || !one_restarts)) {
+    if (!connection->has_begun() && !connection->has_ended() &&
+        (found != sockets.end() || !one_restarts)) {
       connection->Begin(kClients);
     }
   }
@@ -236,6 +300,14 @@ void Relay::FindPrograms(bool of_all) {
 void Relay::SetProgram(const std::string& name, pid_t session, const ProgramFaults& faults) {
   programs_[name].session = session;
   programs_[name].faults = faults;
+  if (observes_ && session == 0) {
+    const Instant until = programs_[name].restart_awaited_until = loop_->Now() + kRestartAwaitedFor;
+    loop_->CancelTimer(restart_timer_);
+    restart_timer_ = loop_->RunAt(until, [this] {
+      restart_timer_ = 0;
+      FindPrograms(/*of_all=*/false);
+    });
+  }
   std::map<pid_t, std::string> names;
   for (const auto& [its_name, program] : programs_) {
     if (program.session > 0) names[program.session] = its_name;
@@ -288,6 +360,21 @@ void Relay::SetFaults(const std::string& from, const std::string& to, const Link
 void Relay::Heal() {
   for (auto& [ends, link] : links_) link.SetFaults({});
   for (auto& [name, program] : programs_) program.faults = {};
+  SetTrap(std::nullopt);
+}
+
+void Relay::Blackhole(const std::string& name) {
+  FindPrograms(/*of_all=*/true);
+  Program& program = programs_[name];
+  program.blackholes_until = loop_->Now() + kBlackholeWaitsFor;
+  for (auto& [id, connection] : connections_) {
+    if (connection->IsToMemberFrom(&program)) connection->Blackhole();
+  }
+}
+
+void Relay::SetTrap(std::optional<Trap> trap) {
+  observer_.SetTrap(std::move(trap));
+  for (auto& [id, connection] : connections_) connection->OnTrapCleared();
   FindPrograms(/*of_all=*/false);
   TellConnections();
 }

@@ -6,6 +6,7 @@
 #include <sys/types.h>
 
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <memory>
 #include <optional>
@@ -67,8 +68,19 @@ class Relay {
   MemberUse UseOf(const std::string& name);
   // Resets the member's present connections, with clients and with peers.
   void Reset(const std::string& member);
-  // Makes every link whole, and ends the faults of all programs.
+  // Makes every link whole, ends the faults of all programs, and clears the trap.
   void Heal();
+  // Makes the program's present connections to members die silently for good. If it has none, the
+  // next one dies if it comes within two seconds.
+  void Blackhole(const std::string& name);
+
+  // Decodes the connections from programs to members that begin from now on.
+  void Observe() { observes_ = true; }
+  // Returns the calls that were answered on those connections since the last time.
+  std::vector<AnsweredCall> TakeCalls() { return observer_.TakeCalls(); }
+  // Replaces or clears the trap, and delivers the bytes that the previous one has held.
+  void SetTrap(std::optional<Trap> trap);
+  const std::optional<SprungTrap>& sprung_trap() const { return observer_.sprung(); }
 
  private:
   class Connection;
@@ -77,6 +89,8 @@ class Relay {
     ProgramFaults faults;
     ProgramImpact impact;
     std::map<std::string, Instant> disconnected_at;  // by member
+    Instant blackholes_until{};
+    Instant restart_awaited_until{};  // while observing
   };
 
   void Accept(PortKind kind, const std::string& member, const std::string& client,
@@ -88,6 +102,7 @@ class Relay {
   // Finds the programs of the client connections that wait for it, or of all that have none, and
   // lets the waiting ones proceed.
   void FindPrograms(bool of_all);
+  bool HasFaults(const std::string& program);
   void TellConnections();
 
   server::EventLoop* const loop_;
@@ -98,6 +113,10 @@ class Relay {
   ProgramSockets program_sockets_;
   bool search_posted_ = false;
   TimerId peer_search_ = 0;
+  TimerId restart_timer_ = 0;
+  bool observes_ = false;
+  Observer observer_;
+  std::deque<ScopedFd> dead_sockets_;  // stay open, because closing them would send packets
   std::map<std::pair<std::string, std::string>, Link> links_;  // from and to
   std::vector<std::unique_ptr<server::Listener>> listeners_;
   std::map<uint64_t, std::unique_ptr<Connection>> connections_;

@@ -1,5 +1,7 @@
 #include "jepsen-style-tests/tools/links/socket_owner.h"
 
+#include <dirent.h>
+#include <fcntl.h>
 #include <fmt/format.h>
 #include <linux/inet_diag.h>
 #include <linux/netlink.h>
@@ -9,20 +11,28 @@
 #include <unistd.h>
 
 #include <atomic>
+#include <cerrno>
+#include <csignal>
+#include <cstdlib>
 #include <cstring>
-#include <filesystem>
 #include <fstream>
 #include <set>
 #include <sstream>
 #include <string_view>
-#include <system_error>
 
+#include "absl/functional/function_ref.h"
 #include "absl/strings/numbers.h"
 #include "base/posix_scoped_fd.h"
 
 namespace conclave::links {
 
 namespace {
+
+// Trying more pids than this takes longer than listing /proc.
+constexpr pid_t kNewPidsMax = 1000;
+constexpr Duration kPidSettlesAfter = Milliseconds(250);
+// This removes the processes that have exited.
+constexpr Duration kListsAllEvery = Seconds(2);
 
 struct Ends {
   sockaddr_in local{};
@@ -91,33 +101,50 @@ uint64_t FindInTables(const Ends& ends) {
   return FindInTable("/proc/net/tcp6", fmt::format("{:024X}", htonl(0xffff)), ends);
 }
 
+// Visits the entries of a folder whose names are numbers.
+void ForEachNumberIn(const std::string& path,
+                     absl::FunctionRef<void(int folder, const char* name, int number)> visit) {
+  DIR* const folder = ::opendir(path.c_str());
+  if (folder == nullptr) return;
+  while (const dirent* const entry = ::readdir(folder)) {
+    int number = 0;
+    if (absl::SimpleAtoi(entry->d_name, &number)) visit(::dirfd(folder), entry->d_name, number);
+  }
+  ::closedir(folder);
+}
+
 // Returns the inodes of the sockets that a process has open.
 std::set<uint64_t> SocketsOf(pid_t pid) {
   constexpr std::string_view kPrefix = "socket:[";
   std::set<uint64_t> inodes;
-  std::error_code error;
-  std::filesystem::directory_iterator it(fmt::format("/proc/{}/fd", pid), error);
-  for (; !error && it != std::filesystem::directory_iterator(); it.increment(error)) {
-    std::error_code closed_meanwhile;
-    const std::string link = std::filesystem::read_symlink(it->path(), closed_meanwhile).native();
-    uint64_t inode = 0;
-    if (link.starts_with(kPrefix) &&
-        absl::SimpleAtoi(link.substr(kPrefix.size(), link.size() - kPrefix.size() - 1), &inode)) {
-      inodes.insert(inode);
+  ForEachNumberIn(fmt::format("/proc/{}/fd", pid), [&](int folder, const char* name, int /*fd*/) {
+    char link[64] = {};
+    if (::readlinkat(folder, name, link, sizeof(link) - 1) > 0 &&
+        std::string_view(link).starts_with(kPrefix)) {
+      inodes.insert(std::strtoull(link + kPrefix.size(), nullptr, 10));
     }
-  }
+  });
   return inodes;
 }
 
-// Returns 0 if the process has no parent or has exited.
-pid_t ParentOf(pid_t pid) {
-  std::ifstream status(fmt::format("/proc/{}/status", pid));
-  pid_t parent = 0;
-  for (std::string line; std::getline(status, line);) {
-    if (line.starts_with("PPid:") && absl::SimpleAtoi(line.substr(5), &parent)) break;
-  }
-  return parent;
+// Returns the number that starts `skipped` bytes after the last `mark` in a short file, or 0.
+pid_t NumberAfterLast(char mark, size_t skipped, const std::string& path) {
+  const ScopedFd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
+  char text[128] = {};
+  if (!file.valid() || ::read(file.get(), text, sizeof(text) - 1) <= 0) return 0;
+  const char* const found = std::strrchr(text, mark);
+  if (found == nullptr || std::strlen(found) <= skipped) return 0;
+  return static_cast<pid_t>(std::strtol(found + skipped, nullptr, 10));
 }
+
+// Returns 0 if the process has no parent or has exited. The file has "pid (name) S parent ...".
+pid_t ParentOf(pid_t pid) { return NumberAfterLast(')', 4, fmt::format("/proc/{}/stat", pid)); }
+
+// Returns the pid that the kernel has assigned last, or 0.
+pid_t LastPid() { return NumberAfterLast(' ', 1, "/proc/loadavg"); }
+
+// Returns false for a thread and for an unused pid. Signal 0 sends nothing.
+bool IsProcess(pid_t pid) { return ::tgkill(pid, pid, 0) == 0 || errno != ESRCH; }
 
 // Returns the name for an address that the process was started with, or "".
 std::string NameByAddress(pid_t pid, const std::map<std::string, std::string>& names) {
@@ -165,27 +192,72 @@ pid_t ProgramSockets::SessionOf(pid_t pid) const {
     for (pid_t ancestor = pid; ancestor > 0; ancestor = ParentOf(ancestor)) {
       const pid_t session = ::getsid(ancestor);
       if (names_.contains(session)) return session;
+      if (const auto known = sessions_.find(ancestor); known != sessions_.end())
+        return known->second;
       if (ancestor == 1 || session == 0) return 0;
     }
   }
   return 0;
 }
 
+void ProgramSockets::ListAllProcesses() {
+  std::set<pid_t> pids;
+  ForEachNumberIn("/proc",
+                  [&](int /*folder*/, const char* /*name*/, int pid) { pids.insert(pid); });
+  std::erase_if(sessions_, [&](const auto& known) { return !pids.contains(known.first); });
+  for (const pid_t pid : pids) {
+    if (!sessions_.contains(pid)) sessions_.emplace(pid, SessionOf(pid));
+  }
+}
+
+void ProgramSockets::FindNewProcesses(bool lists_all, Instant now) {
+  const pid_t last = LastPid();
+  const bool has_wrapped = last < settling_pid_;
+  if (has_wrapped) {
+    std::erase_if(sessions_, [](const auto& known) { return known.second == 0; });
+    settled_pid_ = settling_pid_ = 0;
+  }
+  if (lists_all || now >= lists_all_at_ || settled_pid_ == 0 || last - settled_pid_ > kNewPidsMax) {
+    ListAllProcesses();
+    lists_all_at_ = now + kListsAllEvery;
+  } else {
+    for (pid_t pid = settled_pid_ + 1; pid <= last; ++pid) {
+      if (!sessions_.contains(pid) && IsProcess(pid)) sessions_.emplace(pid, SessionOf(pid));
+    }
+  }
+  if (now < settles_at_) return;
+  settled_pid_ = std::exchange(settling_pid_, last);
+  settles_at_ = now + kPidSettlesAfter;
+}
+
 std::map<uint64_t, std::string> ProgramSockets::Find(
-    const std::map<std::string, std::string>& names_by_address) {
+    std::set<uint64_t> inodes, const std::map<std::string, std::string>& names_by_address,
+    Instant now) {
   std::map<uint64_t, std::string> sockets;
   if (names_.empty() && names_by_address.empty()) return sockets;
-  const std::map<pid_t, pid_t> known = std::exchange(sessions_, {});
-  std::error_code error;
-  std::filesystem::directory_iterator it("/proc", error);
-  for (; !error && it != std::filesystem::directory_iterator(); it.increment(error)) {
-    pid_t pid = 0;
-    if (!absl::SimpleAtoi(it->path().filename().native(), &pid)) continue;
-    const pid_t session = sessions_[pid] = known.contains(pid) ? known.at(pid) : SessionOf(pid);
-    const std::string name =
-        session != 0 ? names_.at(session) : NameByAddress(pid, names_by_address);
-    if (name.empty()) continue;
-    for (const uint64_t inode : SocketsOf(pid)) sockets[inode] = name;
+  std::set<pid_t> searched;
+  const auto search = [&](pid_t pid, const std::string& name) {
+    if (inodes.empty() || name.empty() || !searched.insert(pid).second) return;
+    for (const uint64_t inode : SocketsOf(pid)) {
+      if (inodes.erase(inode) == 0) continue;
+      sockets[inode] = name;
+      last_dialler_ = pid;
+    }
+  };
+  if (const auto last = sessions_.find(last_dialler_);
+      last != sessions_.end() && last->second != 0) {
+    search(last->first, names_.at(last->second));
+    if (inodes.empty()) return sockets;
+  }
+  FindNewProcesses(/*lists_all=*/!names_by_address.empty(), now);
+  // The latest processes come first, because many programs start one for each request.
+  for (auto it = sessions_.rbegin(); it != sessions_.rend() && !inodes.empty(); ++it) {
+    const auto [pid, session] = *it;
+    if (session != 0) {
+      if (IsProcess(pid)) search(pid, names_.at(session));
+    } else if (!names_by_address.empty()) {
+      search(pid, NameByAddress(pid, names_by_address));
+    }
   }
   return sockets;
 }

@@ -7,8 +7,11 @@
 
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string>
 #include <utility>
+
+#include "base/time.h"
 
 namespace conclave::links {
 
@@ -25,16 +28,28 @@ class ProgramSockets {
   explicit ProgramSockets(std::map<pid_t, std::string> names_by_session = {})
       : names_(std::move(names_by_session)) {}
 
-  // Returns the open sockets: the name of the program by the inode. A process also belongs to a
-  // program if its arguments or environment contain one of the addresses.
-  std::map<uint64_t, std::string> Find(const std::map<std::string, std::string>& names_by_address);
+  // Returns those of the sockets that programs have open: the name of the program by the inode. A
+  // process also belongs to a program if its arguments or environment contain one of the addresses.
+  std::map<uint64_t, std::string> Find(std::set<uint64_t> inodes,
+                                       const std::map<std::string, std::string>& names_by_address,
+                                       Instant now);
 
  private:
   // Returns the session of the program that the process belongs to, or 0.
   pid_t SessionOf(pid_t pid) const;
+  // Adds the processes that have started since the last call to `sessions_`.
+  void FindNewProcesses(bool lists_all, Instant now);
+  void ListAllProcesses();
 
   std::map<pid_t, std::string> names_;
-  std::map<pid_t, pid_t> sessions_;  // of the processes in the last search, because /proc is slow
+  std::map<pid_t, pid_t> sessions_;  // of the known processes, because /proc is slow
+  pid_t last_dialler_ = 0;
+  Instant lists_all_at_{};
+  // The kernel assigns a pid before the process is visible, so each pid is tried for a while. All
+  // pids up to `settled_pid_` are done, and those up to `settling_pid_` will be at `settles_at_`.
+  pid_t settled_pid_ = 0;
+  pid_t settling_pid_ = 0;
+  Instant settles_at_{};
 };
 
 }  // namespace conclave::links
