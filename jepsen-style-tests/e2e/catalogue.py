@@ -217,6 +217,7 @@ add("cluster_production", "e2e", "e2e.tools.cluster.production_test", f"{CTL} co
     "etcd etcdctl curl")
 add("cluster_pytest", "e2e", "e2e.tools.cluster.pytest_fixtures", f"{CHAOS} conclavectl conclave-cluster")
 add("chaos_link_faults", "e2e", "e2e.tools.chaos.link_faults_test", "conclave conclave-links", "protoc openssl")
+add("chaos_requests", "e2e", "e2e.tools.chaos.requests_test", "conclave conclavectl conclave-links", "protoc")
 add("chaos_security", "e2e load", "e2e.tools.chaos.security_test", f"{CHAOS} conclavectl", "openssl")
 add("replicas", "e2e load", "e2e.faults.replicas", f"{CTL} conclave-links libconclave_faults.so", "protoc")
 add("bench_smoke", "e2e load", "benchmarks.smoke", BENCH, old_kernel=True)

@@ -231,8 +231,10 @@ class Faults:
     # ---- Requests of programs. ----
 
     def observe_requests(self) -> None:
-        """Decodes the new connections from tracked programs to members, which `take_requests` and `set_trap` need."""
-        self._relay("cut_program").observe()
+        """Decodes the new connections from tracked programs to members, which `take_requests` and `set_trap` need.
+
+        The relay terminates their TLS, with the certificates that the cluster has issued so far. Raises OSError."""
+        self._relay("cut_program").observe(self._members)
 
     def take_requests(self) -> list[Request]:
         """Returns the requests that were answered since the last call, at most the first 100,000."""

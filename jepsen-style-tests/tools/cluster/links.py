@@ -5,6 +5,7 @@ import collections
 import dataclasses
 import functools
 import json
+import pathlib
 import subprocess
 import threading
 from collections.abc import Callable, Sequence
@@ -76,6 +77,25 @@ class Sprung:
 
     program: str
     name: str
+
+
+def _server_files(member: Member) -> tuple[str, str, bool] | None:
+    """Returns the certificate and the key in the member's flags, and true if they are those of a CA from which it issues its own."""
+    flags = dict(flag.partition("=")[::2] for flag in member.cluster_flags)
+    if "--cert-file" in flags and "--key-file" in flags:
+        return flags["--cert-file"], flags["--key-file"], False
+    folder = flags.get("--certs-dir")
+    return None if folder is None else (f"{folder}/member-ca.crt", f"{folder}/member-ca.key", True)
+
+
+def _client_keys(member: Member) -> list[str]:
+    """Returns the keys of the client certificates that the cluster has issued."""
+    if member.client_tls is None:
+        return []
+    own = pathlib.Path(member.client_tls.client.key)
+    # `conclavectl cert` gives each user a folder, and an Authority has one for all.
+    keys = own.parent.parent.glob("*/tls.key") if own.parent.parent.name == "clients" else own.parent.glob("*.key")
+    return [str(key) for key in (own, *keys) if key.name != "ca.key"]
 
 
 class Links:
@@ -163,9 +183,11 @@ class Links:
         self.set_session(program.name, program.pid)
         self._tell({"do": "blackhole", "name": program.name})
 
-    def observe(self) -> None:
-        """Decodes the new connections of tracked programs."""
-        self._tell({"do": "observe"})
+    def observe(self, members: Sequence[Member]) -> None:
+        """Decodes the new connections of tracked programs, and terminates their TLS. Raises OSError."""
+        pairs = {member.name: pair for member in members if (pair := _server_files(member))}
+        keys = {key for member in members for key in _client_keys(member)}
+        self._tell({"do": "observe", "members": pairs, "client_keys": sorted(keys)})
 
     def take_requests(self) -> list[Request]:
         """Returns the requests that were answered since the last call."""

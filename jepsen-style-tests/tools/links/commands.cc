@@ -3,6 +3,7 @@
 #include <chrono>
 #include <cstdint>
 #include <map>
+#include <tuple>
 #include <utility>
 
 #include "absl/status/status.h"
@@ -53,6 +54,18 @@ void TakeImpact(const json& command, Relay* relay, json* answer) {
   (*answer)["unanswered"] = absl::Base64Escape(impact.unanswered);
 }
 
+absl::Status Observe(const json& command, Relay* relay) {
+  for (const auto& [member, files] : command.at("members").items()) {
+    const auto [cert, key, is_ca] = files.get<std::tuple<std::string, std::string, bool>>();
+    absl::Status status = is_ca ? relay->tls_keys()->AddMemberOfCa(member, cert, key)
+                                : relay->tls_keys()->AddMember(member, cert, key);
+    if (!status.ok()) return status;
+  }
+  for (const json& path : command.at("client_keys")) relay->tls_keys()->AddClientKey(path);
+  relay->Observe();
+  return absl::OkStatus();
+}
+
 void TakeRequests(Relay* relay, json* answer) {
   json& requests = (*answer)["requests"] = json::array();
   for (const auto& [program, at, call, is_lost] : relay->TakeCalls()) {
@@ -99,6 +112,7 @@ absl::Status Run(const json& command, Relay* relay, json* answer) {
   const std::string what = command.at("do");
   if (what == "add") return Add(command, relay);
   if (what == "link") return Change(command, relay);
+  if (what == "observe") return Observe(command, relay);
   if (what == "set_trap") return SetTrap(command, relay);
   if (what == "process") {
     relay->SetProcess(command.at("member"), command.at("pid"));
@@ -114,8 +128,6 @@ absl::Status Run(const json& command, Relay* relay, json* answer) {
     ReportUse(command, relay, answer);
   } else if (what == "blackhole") {
     relay->Blackhole(command.at("name"));
-  } else if (what == "observe") {
-    relay->Observe();
   } else if (what == "take_requests") {
     TakeRequests(relay, answer);
   } else if (what == "sprung_trap") {

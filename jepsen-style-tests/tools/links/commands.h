@@ -19,8 +19,8 @@
 //     answers with "latest" and, by member, "unused_ms". See Relay::UseOf
 // {"do":"blackhole","name":"worker-1"}
 //     see Relay::Blackhole
-// {"do":"observe"}
-//     see Relay::Observe
+// {"do":"observe","members":{"m0":[CERT,KEY,IS_CA]},"client_keys":[KEY]}
+//     with the files that terminating TLS needs, which may be none. See Relay::Observe
 // {"do":"take_requests"}
 //     answers with "requests", each [program, seconds, name, writes, changed, revision, is_lost]
 // {"do":"set_trap","programs":["worker-1"],"pattern":"Put *","action":"hold-answer"}

@@ -2,6 +2,7 @@
 // slows or loses what passes between them and from their clients. The commands come by standard
 // input, each answered by a line (commands.h); it ends with its input. tools/cluster
 // starts it.
+#include <csignal>
 #include <cstdio>
 #include <iostream>
 #include <string>
@@ -17,6 +18,7 @@
 int main() {
   using namespace conclave;
   server::RaiseDescriptorLimit();
+  std::signal(SIGPIPE, SIG_IGN);  // OpenSSL writes to sockets without MSG_NOSIGNAL
   PosixClock clock;
   server::EventLoop loop(&clock);
   links::Relay relay(&loop, static_cast<uint64_t>(clock.WallMilliseconds()));

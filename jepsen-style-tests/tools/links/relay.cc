@@ -46,7 +46,7 @@ class Relay::Connection {
         kind_(kind),
         member_(std::move(member)),
         dialling_fd_(dialling.get()),
-        dialling_(std::move(dialling)),
+        dialling_{std::move(dialling)},
         wanted_(wanted),
         ended_(std::move(ended)) {}
 
@@ -92,7 +92,7 @@ class Relay::Connection {
 
   void Reset() {
     if (passage_.has_value()) passage_->ResetBothOnClose();
-    if (dialling_.valid()) ResetOnClose(dialling_.get());
+    if (dialling_.fd.valid()) ResetOnClose(dialling_.fd.get());
     Close();
   }
 
@@ -101,6 +101,7 @@ class Relay::Connection {
       for (const int socket : passage_->fds()) Bury(socket);
     } else {
       Bury(dialling_fd_);
+      if (to_member_.fd.valid()) Bury(to_member_.fd.get());
     }
     program_->impact.blackholed = true;
     program_->blackholes_until = Instant();
@@ -121,7 +122,7 @@ class Relay::Connection {
       was_cut_ = true;
       return;
     }
-    if (was_cut_ && HasHungUp(dialling_.get())) return End();
+    if (was_cut_ && HasHungUp(dialling_.fd.get())) return End();
     connector_ = std::make_unique<server::Connector>(
         relay_->loop_, wanted_, kConnectTimeout,
         [this](absl::StatusOr<ScopedFd> wanted) { OnConnected(std::move(wanted)); });
@@ -133,7 +134,9 @@ class Relay::Connection {
   void Close() {
     passage_.reset();
     connector_.reset();
-    dialling_.Reset();
+    opening_.reset();
+    dialling_ = {};
+    to_member_ = {};
     End();
   }
 
@@ -164,14 +167,23 @@ class Relay::Connection {
 
   void OnConnected(absl::StatusOr<ScopedFd> wanted) {
     if (!wanted.ok()) {
-      ResetOnClose(dialling_.get());
+      ResetOnClose(dialling_.fd.get());
       return End();
     }
+    to_member_.fd = *std::move(wanted);
+    const bool is_observed = relay_->observes_ && program_ != nullptr && !IsToProgram();
+    if (!is_observed || !relay_->tls_keys_.HasMember(member_)) return StartPassage(is_observed);
+    opening_ = std::make_unique<TlsOpening>(
+        relay_->loop_, &relay_->tls_keys_, member_, &dialling_, &to_member_,
+        [this](bool ok) { ok ? StartPassage(/*is_observed=*/true) : Reset(); });
+  }
+
+  void StartPassage(bool is_observed) {
     const Protocol protocol =
         kind_ == PortKind::kForZooKeeper ? Protocol::kZooKeeper : Protocol::kHttp;
-    passage_.emplace(relay_->loop_, Socket{std::move(dialling_)}, Socket{*std::move(wanted)},
-                     links_, protocol, &relay_->random_, [this] { End(); });
-    if (relay_->observes_ && IsToMemberFrom(program_) && program_ != nullptr) {
+    passage_.emplace(relay_->loop_, std::move(dialling_), std::move(to_member_), links_, protocol,
+                     &relay_->random_, [this] { End(); });
+    if (is_observed) {
       passage_->Observe(Tap(&relay_->observer_, program_name_, protocol),
                         [relay = relay_] { relay->TellConnections(); });
     }
@@ -189,7 +201,8 @@ class Relay::Connection {
   const PortKind kind_;
   const std::string member_;
   const int dialling_fd_;  // also after the passage has taken it
-  ScopedFd dialling_;
+  Socket dialling_;
+  Socket to_member_;
   const server::SocketAddress wanted_;
   absl::AnyInvocable<void()> ended_;
   int asked_ = 0;
@@ -199,6 +212,7 @@ class Relay::Connection {
   LinkPair links_;
   bool was_cut_ = false;
   std::unique_ptr<server::Connector> connector_;
+  std::unique_ptr<TlsOpening> opening_;
   std::optional<Passage> passage_;
 };
 

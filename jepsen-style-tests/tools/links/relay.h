@@ -25,6 +25,7 @@
 #include "jepsen-style-tests/tools/links/link.h"
 #include "jepsen-style-tests/tools/links/passage.h"
 #include "jepsen-style-tests/tools/links/socket_owner.h"
+#include "jepsen-style-tests/tools/links/tls_opening.h"
 
 namespace conclave::links {
 
@@ -76,6 +77,8 @@ class Relay {
 
   // Decodes the connections from programs to members that begin from now on.
   void Observe() { observes_ = true; }
+  // Returns the keys with which TLS is terminated on those connections.
+  TlsKeys* tls_keys() { return &tls_keys_; }
   // Returns the calls that were answered on those connections since the last time.
   std::vector<AnsweredCall> TakeCalls() { return observer_.TakeCalls(); }
   // Replaces or clears the trap, and delivers the bytes that the previous one has held.
@@ -116,6 +119,7 @@ class Relay {
   TimerId restart_timer_ = 0;
   bool observes_ = false;
   Observer observer_;
+  TlsKeys tls_keys_;
   std::deque<ScopedFd> dead_sockets_;  // stay open, because closing them would send packets
   std::map<std::pair<std::string, std::string>, Link> links_;  // from and to
   std::vector<std::unique_ptr<server::Listener>> listeners_;
