@@ -87,7 +87,7 @@ add("lifetime_checker_test", "unit", "e2e.faults.lifetime.checker_test")
 add("bench_judge_test", "unit", "benchmarks.judge_test")
 add("bench_stress_test", "unit", "benchmarks.stress_test", tools="protoc")
 add("bench_suite_test", "unit", "benchmarks.suite_test", tools="protoc")
-for topic in ("schedule", "nemesis", "judging", "properties", "aim", "reach", "run", "trial", "report", "overload", "history", "whole_run"):
+for topic in ("schedule", "nemesis", "judging", "properties", "aim", "reach", "run", "trial", "report", "overload", "history", "whole_run", "campaign"):
     add(f"chaos_{topic}_test", "unit", f"chaos.{topic}_test")
 add("chaos_minority_test", "unit", "chaos.minority.verdict_test")
 add("schema_compared", "unit", "e2e.client.schema.compare_test", "conclave-schema-judge")
@@ -223,6 +223,7 @@ add("replicas", "e2e load", "e2e.faults.replicas", f"{CTL} conclave-links libcon
 add("bench_smoke", "e2e load", "benchmarks.smoke", BENCH, old_kernel=True)
 add("chaos", "e2e load", "e2e.tools.chaos.whole_test", f"{CHAOS} examples/worker")
 add("chaos_service", "e2e", "e2e.tools.chaos.service_test", CHAOS, without="chaos_lost_lease")
+add("chaos_search", "e2e load", "e2e.tools.chaos.search_test", CHAOS)
 add("chaos_machine", "e2e", "e2e.tools.chaos.machine_test", f"{CHAOS} examples/counter")
 add("chaos_server_flags", "e2e", "e2e.tools.chaos.server_flags_test", CHAOS)
 add("chaos_power_loss", "e2e load", "e2e.tools.chaos.power_loss_test", CHAOS, "etcd")
@@ -259,8 +260,13 @@ add("chaos_known_bugs", "e2e slow full alone", "e2e.tools.chaos.known_bugs.cases
 add("chaos_gallery", "e2e full load", "e2e.tools.chaos.aimed_gallery_test", f"{CHAOS} conclave-gallery")
 add("example_service", "e2e full load packaging", "e2e.client.example_service_test", f"{CHAOS} conclavectl", "cmake ninja g++ pkg-config clang-tidy-16 protoc",
     io_threads=True)
-add("chaos_zookeeper_gallery", "e2e slow full load", "e2e.tools.chaos.gallery_test", f"{CHAOS} conclavectl")
-add_variant("chaos_zookeeper_gallery_production", "e2e slow full load", "chaos_zookeeper_gallery", arguments="--production")
+add("chaos_default_gallery", "e2e slow full alone", "e2e.tools.chaos.gallery_test", f"{CHAOS} conclavectl conclave-gallery")
+add_variant(
+    "chaos_default_gallery_production",
+    "e2e slow full alone",
+    "chaos_default_gallery",
+    arguments="--production --cases unfenced-write duplicate-retry zookeeper-duplicate-create zookeeper-ignored-expiry",
+)
 add_scenario("chaos_election", "full slow alone", "election", "conclavectl conclave-candidate", "cc")
 add("chaos_election_wrong_watcher", "e2e full alone", "e2e.faults.election.wrong_watcher", f"{CHAOS} conclavectl conclave-candidate", "cc")
 add_scenario("lifetime_long", "full slow alone", "lifetime --seed {fresh_seed} --time 40m", LIFETIME, "cc")
@@ -382,7 +388,7 @@ WITH_IO_THREADS = """
     ctl_run ctl_wait ctl_token ctl_mirror ctl_usability ctl_usage ctl_doctor ctl_doctor_backup ctl_doctor_elections certs_dir reset_root tls tls_ports restore
     forming_load forming_first_start forming_resize config_guides election_guide backup_files backup_continuous backup_save auth metrics
     gateway serving ranges differential_random_users zookeeper_copies zookeeper_access zookeeper_store zookeeper_tools cluster_faults replicas
-    chaos chaos_service chaos_machine chaos_saved_run crash_read_back released_managed backup_revisions zookeeper_leader_kills zookeeper_listener
+    chaos chaos_service chaos_search chaos_machine chaos_saved_run crash_read_back released_managed backup_revisions zookeeper_leader_kills zookeeper_listener
     ctl_failover ctl_namespace ctl_reconnect ctl_undelete config_apply config_merge config_mistakes config_render_sources containment cluster_pytest
     config_staleness config_python_forks config_python_exits
 

@@ -2,23 +2,23 @@
 
 import contextlib
 import itertools
-import re
 import threading
 import time
 from typing import Callable, Sequence
 
-from chaos.evidence import Write
+from chaos.evidence import Write, named_in
+from chaos.overload import AMPLE_S
 from chaos.probes import ProbedLeadership
 from chaos.programs import Program
 from chaos.safety import OneLeader, numbered
 from chaos.scenario import LEASE_MAX_S
 from chaos.store import NoAnswer, ask_any, decoded, prefix_range
+from chaos.take_over import LEASE_ASSUMED_S, take_over_s
 from chaos.target import Refused
 from chaos.witness import Witness
 
-LEASE_ASSUMED_S = 15.0  # of a leader that uses no lease of the store
 LEASES_READ_MAX = 200
-TAKE_OVER_S = 3.0  # how long a successor may need once the lease has expired
+TAKE_OVER_S = 3.0  # how long to wait for a successor after the lease, in a fault that requires none
 LEADER_WITHIN_S = 10.0  # for the first leader of a service that is ready
 OUTAGE_LEASES = 1.5  # a client that cannot reach the store may give up its lease only some time after the TTL
 LEASE_WITHIN_S = 1.0  # for the first lease to appear
@@ -36,20 +36,17 @@ def longest_lease_s(addresses: Sequence[str], max_s: float) -> float | None:
     return max((ttl for ttl in ttls if 0 < ttl <= max_s), default=None)
 
 
-def named_in(text: str, names: Sequence[str]) -> str | None:
-    """Returns the name that occurs in the text, if exactly one does."""
-    found = [name for name in names if re.search(rf"(?<![^\W_]){re.escape(name)}(?![^\W_]|-\d)", text)]
-    return found[0] if len(found) == 1 else None
-
-
 class Leadership:
     """Finds out which copy uses which fencing token of one property. A context manager.
 
-    The name of the copy may be in the values that it writes, or in the key that was created at the token's revision, as in an
-    election. Otherwise `find` pauses copies for a moment and looks whether the writes go on."""
+    `writer_of` returns the copy that the relay saw write a revision. Without the relay, the name of the copy may be in the values that it
+    writes, or in the key that was created at the token's revision. Otherwise `find` pauses copies and looks whether the writes go on."""
 
-    def __init__(self, wanted: OneLeader, witness: Witness, addresses: Sequence[str], copies: Sequence[Program]):
+    def __init__(
+        self, wanted: OneLeader, witness: Witness, addresses: Sequence[str], copies: Sequence[Program], writer_of: Callable[[int], str | None] = lambda _: None
+    ):
         self.wanted = wanted
+        self._writer_of = writer_of
         self.owners: dict[int, str] = {}  # by token
         self._witness = witness
         self._addresses = addresses
@@ -90,7 +87,9 @@ class Leadership:
     def _look_up(self, token: int) -> bool:
         """Looks for a name. Returns False if the store did not answer."""
         names = [copy.name for copy in self._copies]
-        name = self.owners.get(token) or named_in(" ".join(write.value or "" for write, its in self._recent() if its == token), names)
+        writes = [write for write, its in self._recent() if its == token]
+        writers = (self._writer_of(write.revision) for write in writes if not self.wanted.writer)
+        name = self.owners.get(token) or next(filter(None, writers), None) or named_in(" ".join(write.value or "" for write in writes), names)
         if name is None and 0 < token < 2**63:
             try:
                 found = ask_any(self._addresses, "kv/range", 0, min_create_revision=token, max_create_revision=token, **prefix_range(""))
@@ -144,7 +143,7 @@ class Aim:
         self._leadership = leaderships[0] if leaderships else None
         self._addresses = addresses
         self._copies = copies
-        self._lease_s = 0.0  # the longest one seen
+        self.longest_seen_s = 0.0  # of the leases in the store
         self._guesses = itertools.cycle(copies)
 
     def leading_copy(self, down: set[str]) -> str:
@@ -166,9 +165,11 @@ class Aim:
         """Returns the copy that leads, if that is known without pausing any."""
         return self._leadership.find([], 0) if self._leadership is not None else None
 
-    def lease_outlived(self, hit: set[str], down: set[str], is_outage: bool = False) -> Callable[[], bool] | None:
+    def lease_outlived(self, hit: set[str], down: set[str], is_outage: bool = False, successor_s: float | None = None) -> Callable[[], bool] | None:
         """To be called just before a fault hits these copies or members. Returns a function that says whether the leases have expired, or
-        another copy has taken over from one that is hit. Returns None if there are no leases to wait for."""
+        another copy has taken over from one that is hit. Returns None if there are no leases to wait for.
+
+        If the fault requires a successor, `successor_s` is the longest time that the scenario allows for a recovery and a start."""
         leadership = self._leadership
         token = leadership.token() if leadership is not None else None
         lease_s = self._read_lease_s()
@@ -178,6 +179,8 @@ class Aim:
         if leadership is not None and (not any(copy.name in hit for copy in self._copies) or leadership.find(self._running(down), lease_s) not in (None, *hit)):
             leadership = None
         margin_s = 0.5 if leadership is None else max(TAKE_OVER_S, leadership.wanted.within)
+        if leadership is not None and successor_s is not None and len(self._copies) > len(hit):
+            margin_s = take_over_s(lease_s, successor_s, 0) + AMPLE_S  # so long that no overload explains a miss
         deadline = time.monotonic() + lease_s * (OUTAGE_LEASES if is_outage else 1) + margin_s
 
         def is_outlived() -> bool:
@@ -190,8 +193,8 @@ class Aim:
 
     def lease_s(self) -> float:
         """Returns the longest TTL that the store has had in any call, or else the `lease` of the property, or else 0."""
-        self._lease_s = max(self._lease_s, longest_lease_s(self._addresses, self._lease_max_s) or 0.0)
-        return self._lease_s or (self._leadership.wanted.lease if self._leadership is not None else 0.0)
+        self.longest_seen_s = max(self.longest_seen_s, longest_lease_s(self._addresses, self._lease_max_s) or 0.0)
+        return self.longest_seen_s or (self._leadership.wanted.lease if self._leadership is not None else 0.0)
 
     def _running(self, but: set[str]) -> list[Program]:
         return [copy for copy in self._copies if copy.name not in but and copy.is_running()]
@@ -203,4 +206,4 @@ class Aim:
         deadline = time.monotonic() + LEASE_WITHIN_S
         while not self.lease_s() and time.monotonic() < deadline:
             time.sleep(0.02)
-        return self._lease_s or (LEASE_ASSUMED_S if self._leadership is not None else 0.0)
+        return self.longest_seen_s or (LEASE_ASSUMED_S if self._leadership is not None else 0.0)

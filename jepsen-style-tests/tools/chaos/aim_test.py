@@ -8,10 +8,12 @@ from chaos import aim, catalogue, scenario
 from chaos.evidence import Keys, Write
 from chaos.kinds import KINDS
 from chaos.nemesis_test import Bench
+from chaos.overload import AMPLE_S
 from chaos.reach import Reach
 from chaos.safety import OneLeader
 from chaos.schedule import Fault, Schedule, draw
 from chaos.service_rounds import service_rounds
+from chaos.take_over import take_over_s
 
 MEMBERS = ["m0", "m1", "m2"]
 USUAL = [kind.name for kind in KINDS.values() if kind.is_default and not kind.needs_place and not kind.needs_preload]
@@ -85,6 +87,15 @@ class AimTest(unittest.TestCase):
         world.sleep(1)
         self.assertEqual((is_outlived(), world.leadership.owners), (True, {7: "w-1", 9: "w-2"}))
 
+    def test_a_fault_that_requires_a_successor_outlasts_any_overload(self):
+        world = World(self, 2, "w-1", "w-1 by 7")
+        world.sleep(1)
+        is_outlived = world.aim.lease_outlived({"w-1"}, set(), successor_s=5)
+        world.sleep(take_over_s(10, 5, 0) + AMPLE_S)
+        self.assertFalse(is_outlived())
+        world.sleep(11)
+        self.assertTrue(is_outlived())
+
     def test_ignores_leases_above_the_limit(self):
         World(self, 1, None)
         self.assertEqual([aim.Aim([], [], [], limit_s).lease_s() for limit_s in (2, 5, 300)], [0, 3, 10])
@@ -116,7 +127,7 @@ class AimTest(unittest.TestCase):
         bench = Bench(Fault("pause-program", 1, 2, ("leading-copy",), past_lease=True), Fault("kill", 5, 1, ("m0",)))
         bench.nemesis.service = mock.Mock(reach=Reach(None))
         bench.nemesis.service.aim.leading_copy.return_value = "worker-1"
-        bench.nemesis.service.aim.lease_outlived.return_value = lambda: bench.now_s >= 10.99
+        bench.nemesis.service.outlived.return_value = lambda: bench.now_s >= 10.99
         bench.play()
         self.assertEqual([(one["members"], one["from_s"], one["to_s"]) for one in bench.nemesis.records], [(["worker-1"], 1, 13), (["m0"], 15, 16)])
         self.assertAlmostEqual(bench.nemesis.end_s, 110)
@@ -126,7 +137,7 @@ class RoundsTest(unittest.TestCase):
     def drawn(self, name, seed, kinds=USUAL, seconds=90):
         loaded = scenario.load(catalogue.path_of(name))
         copies = [copy for program in loaded.programs for copy in program.names()]
-        schedule = draw(seed, seconds, MEMBERS, kinds, 7, copies, service_rounds(seed, loaded, kinds, MEMBERS))
+        schedule = draw(seed, seconds, MEMBERS, kinds, 7, copies, [one.faults for one in service_rounds(seed, loaded, kinds, MEMBERS)])
         self.assertEqual(Schedule.parse(schedule.to_text(), MEMBERS, copies), schedule)
         return schedule.faults
 
@@ -134,12 +145,15 @@ class RoundsTest(unittest.TestCase):
         leader = ("leading-copy",)
         for seed in range(20):
             self.assertEqual(
-                [(fault.kind, fault.members) for fault in self.drawn("unfenced-write", seed)[:6] if fault.past_lease and fault.settle],
+                [(fault.kind, fault.members) for fault in self.drawn("unfenced-write", seed, seconds=200)[:9] if fault.past_lease and fault.settle],
                 [
                     ("pause-program", leader),
                     ("cut-program", ("standby-copies",)),
+                    ("pause-program", leader),
                     ("cut-program", leader),
+                    ("pause-program", ("other-copies",)),
                     ("kill", tuple(MEMBERS)),
+                    ("pause-program", leader),
                     ("kill-program", leader),
                     ("partition", ("used-member",)),
                 ],
@@ -153,10 +167,10 @@ class RoundsTest(unittest.TestCase):
     def test_a_short_run_keeps_time_for_random_faults(self):
         self.assertIn("kill", [fault.kind for fault in self.drawn("unfenced-write", 1, ["kill", "pause-program", "cut-program", "kill-program"], 30)])
 
-    def test_the_rounds_that_the_properties_need_come_first(self):
-        parsed = scenario.parse({"w": {"command": "true", "copies": 3}}, [{"one-leader": {"key": "k"}}, {"at-most-once": {"prefix": "p"}}], ".")
-        rounds = service_rounds(1, scenario.Scenario("", "", *parsed, {}), USUAL, MEMBERS)
-        self.assertEqual({faults[0].kind for faults in rounds[:4]}, {"pause-program", "disconnect-program", "lose-program-answers"})
+    def test_a_minority_is_partitioned_and_paused(self):
+        parsed = scenario.parse({"w": {"command": "true", "copies": 3}}, [{"recovers": {"key": "k", "minority": True}}], ".")
+        faults = [one.faults[0] for one in service_rounds(1, scenario.Scenario("", "", *parsed, {}), USUAL, MEMBERS)]
+        self.assertLessEqual({(kind, (member,)) for kind in ("partition", "pause") for member in MEMBERS}, {(fault.kind, fault.members) for fault in faults})
 
     def test_only_the_chosen_kinds_are_used(self):
         self.assertEqual({fault.kind for fault in self.drawn("unfenced-write", 1, ["kill", "cut-program"])}, {"kill", "cut-program"})

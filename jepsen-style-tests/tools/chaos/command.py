@@ -1,6 +1,7 @@
 """conclave-chaos: the command line."""
 
 import argparse
+import contextlib
 import dataclasses
 import io
 import sys
@@ -12,24 +13,22 @@ from cluster import MemberFailed
 
 from chaos import judge_command, junit, output, security, trial_command
 from chaos.catalogue import GALLERY, gallery, scenarios, title_of
-from chaos.load import ZOOKEEPER, ClientsFailed, workloads_of
+from chaos.load import ZOOKEEPER, workloads_of
 from chaos.display import Display, plain, summary
 from chaos.history import History
 from chaos.kinds import KINDS
+from chaos.pool import ClusterFailed, Job, Pool
 from chaos.properties import PROPERTIES
 from chaos.reduce import Reducer
-from chaos.run import Plan, Run
-from chaos.scenario import ScenarioError
-from chaos.schedule import Schedule
+from chaos.run import EXPECTED, Plan, Run
+from chaos.schedule import SHORTEST_S, Schedule
 from chaos.settings import Settings, find_clients
-from chaos.store import NoAnswer
 from chaos.target import Refused
 from chaos.times import seconds_of, text_of
+from chaos.worker import Finished
 
 TROUBLE, INTERRUPTED = 3, 130  # beside those of output.py
 SETUP_S = 3.0  # what a run takes beside its schedule, roughly
-
-EXPECTED = (Refused, ScenarioError, ClientsFailed, MemberFailed, NoAnswer, ValueError, OSError)  # whose texts are for users
 
 EPILOG = """\
 Exit status: 0 all checks passed, 1 a check found a violation, 2 the result is undecided, 3 the run could not be carried out.
@@ -74,7 +73,7 @@ def parser() -> argparse.ArgumentParser:
             default=None,
             help="use the cluster of `conclave-cluster --production`, which adds a replica; implies --tls and --auth",
         )
-        command.add_argument("--time", help="duration of the run: 90s, 2m, 1h (default: 1m, longer with your programs)")
+        command.add_argument("--time", help="duration of the run: 90s, 2m, 1h (default: 1m, or all rounds for your programs)")
         command.add_argument("--faults", help="kinds of faults, separated by commas (`default`: all that apply but kill-program-parent; `none`: no faults)")
         command.add_argument("--fa", dest="faults", help=argparse.SUPPRESS)  # an abbreviation that --fail-fast would make ambiguous
         command.add_argument("--seed", type=int, help="seed for the fault schedule and the workloads (default: random)")
@@ -94,8 +93,14 @@ def parser() -> argparse.ArgumentParser:
         help="serve your programs' ZooKeeper clients at $CONCLAVE_ZOOKEEPER (default: if the scenario uses {zookeeper} or keys below zk/)",
     )
     run.add_argument(
-        "--fail-fast", action="store_true", default=None, help="stop soon after the first violation by your programs, and skip the remaining --runs"
+        "--fail-fast",
+        action=argparse.BooleanOptionalAction,
+        help="stop soon after the first violation by your programs (default); giving it also skips the reduction and the remaining --runs",
     )
+    run.add_argument(
+        "--jobs", type=int, metavar="N", help="use up to N clusters at a time (default: by the machine's load, or 1 if your programs share anything)"
+    )
+    run.add_argument("--j", dest="junit_path", help=argparse.SUPPRESS)  # an abbreviation that --jobs would make ambiguous
     run.add_argument("--workload", help="workloads, separated by commas (default: all but zookeeper, or none with your programs)")
     run.add_argument("--rate", type=int, help="operations per second of all clients together (default: 1000)")
     run.add_argument("--schedule", metavar="FILE", help="read the fault schedule from this file or text, instead of generating it")
@@ -131,29 +136,42 @@ def reduce(settings: Settings, plan: Plan, schedule: Schedule, result: dict[str,
 
     display.line(f"looking for a shorter schedule that fails, for {text_of(within_s)} at most")
     try:
-        Reducer(still_fails, lambda seconds: time.monotonic() + seconds + SETUP_S < deadline, plan.rest_s).reduce(schedule)
+        Reducer(still_fails, lambda seconds: time.monotonic() + seconds + SETUP_S < deadline, plan.rest_s).reduce(schedule, plan.fail_fast)
     except KeyboardInterrupt:
         display.line("interrupted")
 
 
-def run_once(settings: Settings, arguments: argparse.Namespace, infix: str) -> dict[str, Any]:
-    """One run with everything that follows it; returns the result."""
+def job_of(settings: Settings, directory: str | None, infix: str) -> Job:
+    """Returns the run of one seed. `directory` is that of --history."""
     plan = settings.plan()
     if not plan.workloads and plan.scenario is None:
         raise Refused("nothing to do: no workload and no scenario")
-    schedule = settings.schedule(plan)
-    command = settings.command(plan, schedule if settings.has_schedule else None)
-    display = Display()
-    display.line(f"{plan.title}, {text_of(schedule.seconds)}, {len(schedule.faults)} faults, seed {settings.seed}")
-    history = History(arguments.history, infix, plan.scenario.path if plan.scenario is not None else None)
-    result = Run(plan, schedule, display, history).go()
-    result["command"] = command
+    job = Job(plan, settings.schedule(plan), History(directory, infix, plan.scenario.path if plan.scenario is not None else None))
+    if settings.has_campaign:
+        job.schedule, job.campaign = Schedule(SHORTEST_S, ()), settings.campaign(job.clock)
+    return job
+
+
+def run_once(settings: Settings, job: Job, pool: Pool | None, arguments: argparse.Namespace, infix: str) -> dict[str, Any]:
+    """One run with everything that follows it; returns the result."""
+    plan, display = job.plan, Display()
+    size = "" if job.campaign is not None else f"{text_of(job.schedule.seconds)}, {len(job.schedule.faults)} faults, "
+    display.line(f"{plan.title}, {size}seed {settings.seed}")
+    if pool is None:
+        alone = Run(plan, job.schedule, display, job.history)
+        finished = Finished(alone.go(), alone.played, job.history)
+    else:
+        finished = pool.finish(job)
+    result, history = finished.result, finished.history
+    # The seed of a campaign does not determine which rounds share a cluster.
+    is_exact = settings.has_schedule or (job.campaign is not None and result["verdict"] == "FAIL")
+    result["command"] = settings.command(plan, None if not is_exact else job.schedule if job.campaign is None else finished.played)
     history.save(result)
     output.write(result, arguments, infix)
     print("\n".join(summary(result)), flush=True)
     reduce_s = seconds_of(arguments.reduce_time)
-    if result["verdict"] == "FAIL" and schedule.faults and reduce_s > 0:
-        reduce(settings, plan, schedule, result, reduce_s, display)
+    if result["verdict"] == "FAIL" and finished.played.faults and reduce_s > 0:
+        reduce(settings, plan, finished.played, result, reduce_s, display)
         history.save(result)
         output.write(result, arguments, infix)
     if result["verdict"] != "PASS":
@@ -164,9 +182,16 @@ def run_once(settings: Settings, arguments: argparse.Namespace, infix: str) -> d
 def run(arguments: argparse.Namespace) -> int:
     settings = Settings(arguments)
     if arguments.reduce_time is None:
-        arguments.reduce_time = "0" if settings.fail_fast else "5m"
+        arguments.reduce_time = "0" if settings.is_hasty else "5m"
     seconds_of(arguments.reduce_time)  # better refused now than after an hour
-    return output.run_all(arguments, settings.seed, lambda seed, infix: run_once(settings.with_seed(seed), arguments, infix), settings.fail_fast)
+    seeds = output.seeds_by_infix(arguments, settings.seed)
+    jobs = {seed: job_of(settings.with_seed(seed), arguments.history, infix) for infix, seed in seeds.items()}
+    needs_pool = settings.has_campaign or (len(jobs) > 1 and settings.jobs != 1)
+    with contextlib.ExitStack() as stack:
+        pool = stack.enter_context(Pool(list(jobs.values()), settings.jobs, Display())) if needs_pool else None
+        return output.run_all(
+            arguments, settings.seed, lambda seed, infix: run_once(settings.with_seed(seed), jobs[seed], pool, arguments, infix), settings.is_hasty
+        )
 
 
 def print_schedule(arguments: argparse.Namespace) -> int:
@@ -214,7 +239,7 @@ def main(words: Sequence[str] | None = None) -> int:
     try:
         junit_path = junit.invalidate(words)
         return do(words)
-    except MemberFailed as error:  # its text ends with lines of the server's log
+    except (MemberFailed, ClusterFailed) as error:  # its text may end with lines of the server's log
         reason = "conclave-chaos: " + "\n  ".join(map(plain, str(error).splitlines()))
     except EXPECTED as error:
         reason = f"conclave-chaos: {plain(str(error))}"

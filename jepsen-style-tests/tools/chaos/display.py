@@ -9,6 +9,7 @@ from chaos.headline import counted_faults
 LINES_BEFORE, LINES_AFTER = 6, 3  # of the programs' output, around a violation
 ROWS_MAX = 8  # of a violation's events
 TERMS_MAX = 3
+HEALED_TOGETHER_S = 0.1
 TEXT_MAX = 200
 INDENT = " " * 9
 
@@ -19,17 +20,22 @@ def plain(text: str) -> str:
 
 
 class Display:
-    """On a terminal, a second in which nothing happened is written over by the next one; elsewhere it is left out."""
+    """On a terminal, a second in which nothing happened is written over by the next one; elsewhere it is left out. One of several
+    displays on a stream has a `prefix` for its lines, or no notes, and overwrites nothing."""
 
-    def __init__(self, stream: TextIO = sys.stderr):
+    def __init__(self, stream: TextIO = sys.stderr, prefix: str = "", has_notes: bool = True):
         self._stream = stream
-        self._is_terminal = stream.isatty()
+        self._prefix = prefix
+        self._has_notes = has_notes
+        self._is_terminal = stream.isatty() and has_notes and not prefix
+        self._clears = stream.isatty() and not self._is_terminal  # another display may have left its line open
         self._notes: list[str] = []
         self._open = False
 
     def note(self, text: str) -> None:
         """Something that happened in this second."""
-        self._notes.append(plain(text))
+        if self._has_notes:
+            self._notes.append(plain(text))
 
     def second(self, at_s: float, text: str) -> None:
         notes, self._notes = self._notes, []
@@ -40,9 +46,9 @@ class Display:
         self._write(text, True)
 
     def _write(self, text: str, stays: bool) -> None:
-        if self._is_terminal and self._open:
+        if self._clears or (self._is_terminal and self._open):
             self._stream.write("\r\033[K")
-        self._stream.write(text + ("\n" if stays else ""))
+        self._stream.write(self._prefix + text + ("\n" if stays else ""))
         self._stream.flush()
         self._open = not stays
 
@@ -80,8 +86,20 @@ def _output_around(service: dict[str, Any], at_s: float, copies: list[str]) -> l
     return shown
 
 
-def _evidence(check: dict[str, Any], service: dict[str, Any] | None) -> list[str]:
+def _faults_before(faults: list[dict[str, Any]], at_s: float) -> list[str]:
+    """Returns a line for each fault in force at that time, or else for those that ended last."""
+    begun = [fault for fault in faults if fault["from_s"] <= at_s and fault.get("reached") != []]
+    ends_s = [min(at_s, fault.get("to_s") or at_s) for fault in begun]
+    return [
+        _timed(fault["from_s"], fault.get("text", fault["kind"]) + (f", until {fault['to_s']:.3f} s" if fault.get("to_s") else ""))
+        for fault, end_s in zip(begun, ends_s, strict=True)
+        if end_s >= max(ends_s) - HEALED_TOGETHER_S
+    ]
+
+
+def _evidence(check: dict[str, Any], result: dict[str, Any]) -> list[str]:
     """Returns the lines below a failed check."""
+    service = result.get("service")
     lines = [
         f"{INDENT}{operation['called_s']:9.3f} s  {plain(operation['process'])}: {plain(operation['text'])}  {plain(operation['outcome'])}"
         for operation in check.get("operations", ())
@@ -89,7 +107,12 @@ def _evidence(check: dict[str, Any], service: dict[str, Any] | None) -> list[str
     lines += [_timed(event.get("at_s"), event["text"]) for event in (check.get("events") or [])[:ROWS_MAX]]
     at_s = check.get("at_s")
     if service and at_s is not None:
-        for title, part in (("latest leaders", _leaders_before(service, at_s)), ("program output", _output_around(service, at_s, check.get("copies") or []))):
+        parts = {
+            "latest faults": _faults_before(result["faults"], at_s) or [_timed(None, "none")],
+            "latest leaders": _leaders_before(service, at_s),
+            "program output": _output_around(service, at_s, check.get("copies") or []),
+        }
+        for title, part in parts.items():
             lines += [f"{INDENT}{title}:", *part] if part else []
     return lines
 
@@ -115,7 +138,7 @@ def summary(result: dict[str, Any]) -> list[str]:
         )
         lines += ["  ".join(filter(None, row)), *more]
         if one["verdict"] == "FAIL":
-            lines += _evidence(one, result.get("service"))
+            lines += _evidence(one, result)
     if undecided:
         lines += ["", "These checks could not be decided:", *undecided, ""]
     operations = sum(second["ok"] for second in result["clients"])

@@ -72,9 +72,25 @@ class Evidence:
     voters: int = 0
     answers: Mapping[str, Sequence[Answer]] = dataclasses.field(default_factory=dict)  # by copy
     filled: Mapping[str, str] = dataclasses.field(default_factory=dict)  # the words of commands, without placeholders; not saved
+    writers: Mapping[int, str] | None = None  # by revision, the copy that the relay saw write it; None in records of earlier releases
+    lease_s: float = 0.0  # the longest TTL in the store
+    within_s: float = 0.0  # the longest time limit of all properties
+    end_s: float = 0.0
 
     def copies_of(self, program: str) -> list[str]:
         return [name for name in self.lines if re.fullmatch(re.escape(program) + r"(-\d+)?", name)]
+
+    def writer_of(self, write: Write) -> str | None:
+        return (self.writers or {}).get(write.revision)
+
+    def lone_faults(self, kinds: Sequence[str]) -> list[tuple[Interval, Sequence[str]]]:
+        """Returns the times of the faults of these kinds that overlap no other fault, and the copies that they have reached."""
+        times = [(fault["from_s"], self.end_s if fault["to_s"] is None else fault["to_s"]) for fault in self.faults]
+        return [
+            (own, reached_by(fault))
+            for fault, own in zip(self.faults, times, strict=True)
+            if fault["kind"] in kinds and not any(other is not own and overlap_s(own, other) for other in times)
+        ]
 
     def with_output_of(self, copies: Sequence[str]) -> "Evidence":
         """Returns the record without the faults and calms for which the output of these copies was dropped."""
@@ -148,6 +164,10 @@ class Evidence:
             "startup_s": self.startup_s,
             "voters": self.voters,
             "answers": self.answers,
+            "writers": None if self.writers is None else list(self.writers.items()),
+            "lease_s": self.lease_s,
+            "within_s": self.within_s,
+            "end_s": self.end_s,
         }
 
     @staticmethod
@@ -177,6 +197,10 @@ class Evidence:
                 float(fields.get("startup_s", 0)),
                 int(fields.get("voters", 0)),
                 {copy: [Answer(*answer) for answer in answers] for copy, answers in fields.get("answers", {}).items()},
+                writers=None if fields.get("writers") is None else dict(fields["writers"]),
+                lease_s=float(fields.get("lease_s", 0)),
+                within_s=float(fields.get("within_s", 0)),
+                end_s=float(fields.get("end_s", 0)),
             )
         except (AttributeError, KeyError, TypeError, ValueError) as error:
             raise ValueError(f"the record of the service is corrupt: {error!r}") from None
@@ -194,6 +218,13 @@ class Outcome:
     copies: Sequence[str] = ()
     events: Sequence[Line] = ()  # the writes or lines that prove it
     misses: Sequence[Interval] = ()  # if it is only a missed time limit, which an overloaded machine can cause
+    lacks: Sequence[str] = ()  # if it is UNKNOWN only for lack of these tests, which another cluster of the run may supply
+
+    @staticmethod
+    def if_tested(explanation: str, checked: int, unit: str, **tests: str) -> "Outcome":
+        """Returns the verdict on a record without a violation. Each test is "" if it took place, or else says what is missing."""
+        lacks = {test: why for test, why in tests.items() if why}
+        return Outcome("UNKNOWN" if lacks else "PASS", next(iter(lacks.values()), explanation), checked, unit, lacks=tuple(lacks))
 
     def to_dict(self, name: str) -> dict[str, Any]:
         """Returns the verdict as the result has it."""
@@ -206,12 +237,20 @@ class Outcome:
             }
         if self.misses:
             found |= {"latency": True, "misses": [{"from_s": round(from_s, 3), "to_s": round(to_s, 3)} for from_s, to_s in self.misses]}
+        if self.lacks:
+            found["lacks"] = list(self.lacks)
         return found
 
 
 def reached_by(fault: Mapping[str, Any]) -> Sequence[str]:
     """Returns the members or copies that a fault has affected. With a service, only the effects on it count."""
     return list(fault.get("reached", fault["members"]))
+
+
+def named_in(text: str, names: Sequence[str]) -> str | None:
+    """Returns the name that occurs in the text, if exactly one does."""
+    found = [name for name in names if re.search(rf"(?<![^\W_]){re.escape(name)}(?![^\W_]|-\d)", text)]
+    return found[0] if len(found) == 1 else None
 
 
 def overlap_s(first: Interval, second: Interval) -> float:

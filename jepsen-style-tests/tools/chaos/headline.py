@@ -93,12 +93,18 @@ def leader_spans(result: dict[str, Any]) -> list[dict[str, Any]]:
     return [span | {"to_s": span["to_s"] and min(span["to_s"], end_s)} for span in result["leaders"] if span["from_s"] <= end_s]
 
 
-def _service_facts(service: dict[str, Any]) -> list[Fact]:
+def _cluster_of(span: dict[str, Any], result: dict[str, Any]) -> int:
+    return sum(cluster["from_s"] <= span["from_s"] for cluster in result["clusters"])
+
+
+def _service_facts(result: dict[str, Any]) -> list[Fact]:
+    service = result["service"]
     found = [Fact("service copies", f"{len(service['copies']):,}", counted(len(service["exits"]), "unexpected exit"))]
     if service["terms"]:
         # A probe can find the same leader again after a gap.
         terms = sorted(service["terms"], key=lambda term: (term["key"], term["from_s"]))
-        changes = sum(old["key"] == new["key"] and (old["token"], old["copy"]) != (new["token"], new["copy"]) for old, new in itertools.pairwise(terms))
+        pairs = [(old, new) for old, new in itertools.pairwise(terms) if old["key"] == new["key"] and _cluster_of(old, result) == _cluster_of(new, result)]
+        changes = sum((old["token"], old["copy"]) != (new["token"], new["copy"]) for old, new in pairs)
         found.append(Fact("leader changes", f"{changes:,}", "of the service"))
     if service["writes"]:
         found.append(Fact("service writes", f"{int(sum(sum(one['counts']) for one in service['writes'])):,}"))
@@ -136,7 +142,7 @@ def facts(result: dict[str, Any]) -> list[Fact]:
     kinds = {fault["kind"] for fault in faults}
     found = [Fact("checks passed", f"{judged.count('PASS')} of {len(judged)}")] if judged else []
     if result["service"] is not None:
-        found += _service_facts(result["service"])
+        found += _service_facts(result)
     if result["clients"]:
         found.append(
             Fact(
@@ -152,9 +158,10 @@ def facts(result: dict[str, Any]) -> list[Fact]:
             Fact("slowest recovery", "never" if slowest == float("inf") else f"{slowest:.3f} s", f"after {counted(len(result['recoveries']), 'heal')}")
         )
     if leaders := leader_spans(result):
-        changes = sum(before["member"] != after["member"] for before, after in itertools.pairwise(leaders))
+        changes = sum(old["member"] != new["member"] and _cluster_of(old, result) == _cluster_of(new, result) for old, new in itertools.pairwise(leaders))
         found.append(Fact("leader changes", f"{changes:,}", "of the cluster"))
-    found.append(Fact("duration", f"{result['seconds']:,.0f} s"))
+    clusters = f"{len(result['clusters'])} clusters, shown one after another" if len(result["clusters"]) > 1 else ""
+    found.append(Fact("duration", f"{result['seconds']:,.0f} s", clusters))
     return found
 
 

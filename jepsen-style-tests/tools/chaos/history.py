@@ -6,20 +6,23 @@
     service.json    the record of the user's service; further ones are service-2.json, ...
     scenario.yaml   its properties; further ones are scenario-2.yaml, ...
 
-With --runs, each run has such a directory of its own, run-SEED.
+With --runs, each run has such a directory of its own, run-SEED. A run on several clusters has one for each, cluster-1, ...,
+and beside them its own list and result, and the service of the first.
 """
 
+import copy
 import json
 import os
 import pathlib
-from typing import Any
+import shutil
+from typing import Any, Sequence
 
 import yaml
 
 from chaos.evidence import Evidence
 from chaos.target import Refused
 
-FORMAT = 1
+FORMAT, FORMAT_OF_CLUSTERS = 1, 2
 INDEX, RESULT = "history.json", "result.json"
 RUN = "run"  # with "-SEED"
 
@@ -41,6 +44,11 @@ def load_directory(directory: str, number: int) -> str:
     return directory if number == 1 else os.path.join(directory, f"load-{number}")
 
 
+def cluster_directory(directory: str, number: int) -> str:
+    """Returns the directory of the cluster with this number, from 1."""
+    return os.path.join(directory, f"cluster-{number}")
+
+
 def definitions(scenario: bytes) -> list[Any]:
     """Returns the properties of a valid scenario as they are written. Parsed ones would depend on the file's location."""
     return list(json.loads(json.dumps(yaml.safe_load(scenario)["properties"], default=str)))
@@ -55,6 +63,34 @@ class History:
         self._loads: list[dict[str, float]] = []
         self._services: list[dict[str, Any]] = []
         self.is_conclusive = True  # false if the run cannot pass, whatever its checks say
+        self._clusters = 0  # whose histories are in subdirectories
+
+    def of_cluster(self, number: int) -> "History":
+        """Returns the history for one cluster of the run. `combined` gives it its final place."""
+        part = copy.deepcopy(self)
+        part._directory = self._directory and os.path.join(self._directory, f"unfinished-{number}")
+        return part
+
+    def discard(self) -> None:
+        """Removes the files of a history from `of_cluster`."""
+        if self._directory:
+            shutil.rmtree(self._directory, ignore_errors=True)
+
+    def combined(self, parts: Sequence[tuple["History", dict[str, Any]]]) -> "History":
+        """Moves the histories of the clusters, with their results, into this one's directory. Returns the history to `save`."""
+        if not self._directory:
+            return self
+        for number, (part, result) in enumerate(parts, 1):
+            assert part._directory
+            part.save(result)
+            if number == 1:
+                shutil.copytree(part._directory, self._directory, ignore=shutil.ignore_patterns(INDEX), dirs_exist_ok=True)
+            if len(parts) > 1:
+                os.rename(part._directory, cluster_directory(self._directory, number))
+            part.discard()
+        whole = copy.copy(parts[0][0])
+        whole._directory, whole._clusters = self._directory, len(parts) if len(parts) > 1 else 0
+        return whole
 
     def next_load(self) -> str | None:
         """Returns the directory in which the next load saves its histories."""
@@ -77,7 +113,8 @@ class History:
         """Completes the directory. May be called again with a newer result."""
         if self._directory:
             self._write(RESULT, json.dumps(result).encode())
-            self._write(INDEX, json.dumps({"format": FORMAT, "loads": self._loads, "services": self._services, "conclusive": self.is_conclusive}).encode())
+            own = {"format": FORMAT, "loads": self._loads, "services": self._services, "conclusive": self.is_conclusive}
+            self._write(INDEX, json.dumps({"format": FORMAT_OF_CLUSTERS, "clusters": self._clusters} if self._clusters else own).encode())
 
     def _write(self, name: str, content: bytes) -> None:
         assert self._directory

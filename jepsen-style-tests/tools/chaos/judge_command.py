@@ -8,7 +8,7 @@ import re
 import sys
 from typing import Any
 
-from chaos import history, output, scenario
+from chaos import campaign, history, merge, output, scenario
 from chaos.catalogue import PYTHON, path_of
 from chaos.display import plain, summary
 from chaos.evidence import Evidence, Outcome
@@ -66,7 +66,15 @@ def _judge_properties(directory: str, services: list[dict[str, Any]], result: di
         verdicts, service = _judge_service(directory, number, list(zip(saved["definitions"], before[first:end], strict=True)), edited)
         properties += [*before[position:first], *map(overload.applied, verdicts)]
         position = end
-    return {"properties": properties + before[position:], "service": service}
+    return {"properties": properties + before[position:], "service": service and service | {"store": (result.get("service") or {}).get("store")}}
+
+
+def _judge_clusters(directory: str, count: int, result: dict[str, Any], edited: str | None) -> dict[str, Any]:
+    parts = [judge_directory(history.cluster_directory(directory, number), edited) for number in range(1, count + 1)]
+    rounds = [one | {"carried_over": True} for one in result["properties"] if one["name"] == campaign.NAME]
+    whole = merge.merged([parts[position] for position in merge.ordered(parts)], rounds)
+    keeps_reduced = whole["verdict"] == "FAIL" and edited is None
+    return whole | {"title": result["title"], "command": result["command"], "reduced": result.get("reduced") if keeps_reduced else None}
 
 
 def judge_directory(directory: str, edited: str | None = None) -> dict[str, Any]:
@@ -74,11 +82,13 @@ def judge_directory(directory: str, edited: str | None = None) -> dict[str, Any]
     if not os.path.isfile(os.path.join(directory, history.INDEX)):
         raise Refused(f"cannot judge {directory}: it has no {history.INDEX}; `run --history DIR` writes that file when the run is complete")
     index = _read_json(directory, history.INDEX)
-    if not isinstance(index, dict) or index.get("format") != history.FORMAT:
+    if not isinstance(index, dict) or index.get("format") not in (history.FORMAT, history.FORMAT_OF_CLUSTERS):
         raise Refused(f"cannot judge {directory}: unknown format; use the conclave-chaos that saved it")
     result: dict[str, Any] = _read_json(directory, history.RESULT)
     read_result(result)
     try:
+        if index["format"] == history.FORMAT_OF_CLUSTERS:
+            return _judge_clusters(directory, int(index["clusters"]), result, edited)
         if edited is not None and len(index["services"]) != 1:
             raise Refused(f"cannot use --scenario with {directory}: it needs a run with one service, and this one has {len(index['services'])}")
         result |= _judge_properties(directory, index["services"], result, edited)

@@ -19,6 +19,7 @@ LEADER = "leader"
 FOLLOWERS = tuple(f"follower{number}" for number in range(1, 10))
 LEADING_COPY = "leading-copy"  # of the user's programs
 STANDBY_COPIES = "standby-copies"  # all but that one
+OTHER_COPIES = "other-copies"  # all but the copy that the previous fault hit, so that it has to take over; none if it leads
 USED_MEMBER = "used-member"  # the member that the leading copy uses, or else another copy
 NAMES_MAX = 5  # in the text about a fault
 
@@ -72,6 +73,7 @@ class Kind:
     needs_preload: bool = False  # hits only programs with that setting
     needs_place: str = ""  # hits only programs that use this placeholder, a regular expression
     is_default: bool = True
+    is_drawn: bool = True  # for random rounds
 
     def targets(self, programs: Sequence[ProgramSpec]) -> list[str]:
         """Returns the copies that a generated fault of this kind can hit."""
@@ -271,6 +273,8 @@ KINDS = {kind.name: kind for kind in (
                        "answers to {} lost"),
     _program_link_kind("partition-program", "one of your programs is cut off from the others; needs {address:NAME}", "{} cut off from the other copies",
                        r"\{address(es)?:"),
+    Kind("blackhole-program", "the connections of one of your programs die silently for good; new ones work",
+         lambda hit: f"connections of {hit.names} died silently", _each("blackhole_program"), needs="blackhole_program", hits="program", is_drawn=False),
     Kind("kill-program-parent", "kill -9 of only the first process of one of your programs; not a default",
          lambda hit: f"first process of {hit.names} killed", _programs("kill_parent"), _programs("start"), hits="program", is_default=False),
     _program_disk_kind("slow-disk-program", "syncs in {data-dir} are slow; needs `preload: true`", "disk of {} {:g} ms late",

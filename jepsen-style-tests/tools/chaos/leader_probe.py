@@ -6,9 +6,10 @@ import math
 from typing import Iterator, NamedTuple, Sequence
 
 from chaos.evidence import Evidence, Outcome
-from chaos.liveness import Lapse, first_violation, untested_minority
+from chaos.liveness import Lapse, conclusion, first_violation
 from chaos.overload import AMPLE_S
 from chaos.safety import DEPOSING
+from chaos.take_over import missed_take_over
 
 HALTING = ("pause-program", "kill-program", "power-loss-program")  # a probe that reads a file can say yes for a copy that does not run
 PARENT = "kill-program-parent"
@@ -65,15 +66,16 @@ class LeaderProbe:
             return Outcome("UNKNOWN", "no copy ever answered that it leads" + evidence.error_hint(), checked, "answers")
         if violation := self._two_leaders(terms, checked) or first_violation(_vacancies(terms), evidence, self, checked, "answers"):
             return violation
+        signs = sorted((at_s, term.copy) for term in terms for at_s in (term.from_s, *range(math.ceil(term.from_s), math.ceil(term.to_s)), term.to_s))
+        if vacancy := missed_take_over(signs, evidence, self, checked, "answers"):
+            return vacancy
         changes = [(old, new) for old, new in itertools.pairwise(terms) if old.copy != new.copy]
         deposed = sum(
             any(old.from_s <= from_s <= new.from_s <= to_s for from_s, to_s in evidence.faults_of([*DEPOSING, PARENT], [old.copy])) for old, new in changes
         )
-        if not deposed:
-            return Outcome("UNKNOWN", "no leader was replaced while it was paused or cut off" + evidence.missed_hint(DEPOSING), checked, "answers")
-        return untested_minority(evidence, self, checked, "answers") or Outcome(
-            "PASS", f"{deposed} leaders were replaced while they were paused or cut off", checked, "answers"
-        )
+        missing = "" if deposed else "no leader was replaced while it was paused or cut off" + evidence.missed_hint(DEPOSING)
+        outcome = Outcome.if_tested(f"{deposed} leaders were replaced while they were paused or cut off", checked, "answers", deposed=missing)
+        return conclusion(outcome, evidence, self)
 
     def _two_leaders(self, terms: Sequence[Term], checked: int) -> Outcome | None:
         longest: Iterator[Term] = itertools.accumulate(terms, lambda old, new: new if new.to_s > old.to_s else old)

@@ -8,6 +8,7 @@ from typing import Any, Callable, Mapping
 from chaos.store import NoAnswer, ask
 
 EVERY_S = 0.15
+SELDOM_S = 0.4  # without workloads, when many clusters share the machine
 ANSWER_WITHIN_S = 0.5
 STALE_AFTER_S = 1.0  # a claim that was not repeated for so long is none any more
 

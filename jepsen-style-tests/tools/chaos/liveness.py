@@ -14,6 +14,7 @@ from chaos.overload import AMPLE_S
 from chaos.safety import count_during
 
 IN_FLIGHT_S = 0.5  # a write so soon after a heal may have been sent during the fault
+ISOLATING = ("partition", "pause")  # a client can stay connected to a member with such a fault
 NO_CALM = "no heal was followed by enough time without faults"
 
 
@@ -41,11 +42,11 @@ class Lapse:
     is_stuck: bool = False  # the service made other progress meanwhile, so it was not merely slow
 
 
-def _long_calms(evidence: Evidence, within: float) -> list[Interval]:
+def long_calms(evidence: Evidence, within: float) -> list[Interval]:
     return [calm for calm in evidence.tested_calms() if calm[1] - calm[0] >= within]
 
 
-def _no_calm(evidence: Evidence) -> str:
+def no_calm(evidence: Evidence) -> str:
     return NO_CALM if evidence.tested_calms() or not evidence.calms else "no fault was healed" + evidence.missed_hint()
 
 
@@ -103,29 +104,26 @@ def first_violation(lapses: Iterable[Lapse], evidence: Evidence, limit: Limit, c
     )
 
 
-def untested_minority(evidence: Evidence, limit: Limit, checked: int, unit: str, changes_s: Sequence[float] | None = None) -> Outcome | None:
-    """Returns UNKNOWN if the limit applies to faults of a minority, but none could have exceeded it. With the sorted times of the changes
-    that a cache follows, there must have been a change to miss behind each partitioned member."""
+def conclusion(outcome: Outcome, evidence: Evidence, limit: Limit, changes_s: Sequence[float] | None = None) -> Outcome:
+    """Returns the outcome of `Outcome.if_tested`, as UNKNOWN if the limit applies to faults of a minority, but none could have exceeded it.
+    With the sorted times of the changes that a cache follows, there must have been a change to miss behind each partitioned or paused member."""
     if not limit.minority:
-        return None
+        return outcome
     tests = [
         (fault, (fault["from_s"], fault["to_s"] - limit.within))
         for _, faults in evidence.minority_rounds()
         for fault in faults
         if reached_by(fault) and fault["to_s"] - fault["from_s"] > limit.within
     ]
-    if not tests:
-        return Outcome("UNKNOWN", f"no fault of a minority of the members reached the service for {limit.within:g} s", checked, unit)
     tested = [fault for fault, early in tests if changes_s is None or count_during(changes_s, [(early[0] + IN_FLIGHT_S, max(early))]) > 0]
     for fault, _ in tests:
-        if not tested or (fault["kind"] == "partition" and all(one["members"] != fault["members"] for one in tested)):
-            return Outcome(
-                "UNKNOWN",
-                f"no key changed early in the {fault['kind']} of {' and '.join(fault['members'])}; the writer must switch to another member",
-                checked,
-                unit,
-            )
-    return None
+        if fault["kind"] in ISOLATING and all(one["members"] != fault["members"] for one in tested):
+            why = f"no key changed early in the {fault['kind']} of {' and '.join(fault['members'])}; the writer must switch to another member"
+            return dataclasses.replace(outcome, verdict="UNKNOWN", explanation=why, lacks=())
+    if tested:
+        return outcome
+    why = f"no fault of a minority of the members reached the service for {limit.within:g} s"
+    return dataclasses.replace(outcome, verdict="UNKNOWN", explanation=why, lacks=(*outcome.lacks, "minority"))
 
 
 @dataclasses.dataclass(frozen=True)
@@ -150,9 +148,8 @@ class Recovers:
         took = [at_s - calm[0] for calm, at_s in waits if at_s <= calm[1] and calm in tested]
         if waits and waits[-1][1] < math.inf and not self.proves_recovery(times_s[-2], waits[-1][0][0]):
             return Outcome("UNKNOWN", "the writes stopped right after the last heal, so they may have been sent before it", len(took), "heals")
-        if untested := untested_minority(evidence, self, len(took), "heals"):
-            return untested
-        return Outcome("PASS" if took else "UNKNOWN", f"{max(took):.2f} s at most" if took else _no_calm(evidence), len(took), "heals")
+        outcome = Outcome.if_tested(f"{max(took, default=0):.2f} s at most", len(took), "heals", calm="" if took else no_calm(evidence))
+        return conclusion(outcome, evidence, self)
 
 
 @dataclasses.dataclass(frozen=True)
@@ -168,14 +165,22 @@ class Agrees:
     def judge(self, evidence: Evidence) -> Outcome:
         copies = evidence.copies_of(self.program)
         evidence = evidence.with_output_of(copies)
-        checked = len(_long_calms(evidence, self.within)) * len(copies)
+        checked = len(long_calms(evidence, self.within)) * len(copies)
         if violation := first_violation(self._lapses(evidence, copies), evidence, self, checked, "last lines"):
             return violation
-        if untested := _dropped_output(evidence, copies, checked, "last lines") or untested_minority(evidence, self, checked, "last lines"):
-            return untested
+        if dropped := _dropped_output(evidence, copies, checked, "last lines"):
+            return dropped
         if len(copies) == 1 and re.compile(self.line).groups:
             return Outcome("UNKNOWN", "there is only one copy, so nothing was compared", checked, "last lines")
-        return Outcome("PASS" if checked else "UNKNOWN", "" if checked else _no_calm(evidence), checked, "last lines")
+        return conclusion(Outcome.if_tested("", checked, "last lines", calm="" if checked else no_calm(evidence)), evidence, self)
+
+    def holds(self, evidence: Evidence, _since_s: float) -> bool:
+        """Returns true if the copies agree at the end of the record."""
+        answers = set()
+        for copy in evidence.copies_of(self.program):
+            last = [text for at_s, text in evidence.lines[copy][-1:] if at_s >= evidence.lives[copy][-1].from_s]
+            answers.add(self._answer(last[0] if last else None))
+        return len(answers) == 1 and None not in answers
 
     def _answer(self, text: str | None) -> tuple[str, ...] | None:
         match = re.search(self.line, text) if text is not None else None
@@ -227,33 +232,49 @@ class Cache:
     name = "the cache equals the store"
 
     def judge(self, evidence: Evidence) -> Outcome:
-        changes = [(write.at_s, key, write.value) for key, write in evidence.writes_of(Keys(self.prefix, is_prefix=True))]
+        changes = self._changes(evidence)
         copies = evidence.copies_of(self.program)
         evidence = evidence.with_output_of(copies)
-        lapses: list[Lapse] = []
-        for copy in copies:
+        try:
+            lapses = [lapse for lapse in self._all_lapses(evidence) if lapse.to_s - lapse.from_s >= self.within]
+        except ValueError as error:
+            return Outcome("UNKNOWN", str(error), 0, "changes")
+        if violation := first_violation(lapses, evidence, self, len(changes), "changes") or _dropped_output(evidence, copies, len(changes), "changes"):
+            return violation
+        changes_s = sorted(at_s for at_s, _, _ in changes)
+        last_check_s = max((healed_s for healed_s, _ in long_calms(evidence, self.within)), default=-1.0)
+        missed = count_during(changes_s, [fault for fault in evidence.faults_of(["disconnect-program"], copies) if fault[0] < last_check_s])
+        missing = f"no key below {self.prefix} changed during a fault disconnect-program of {self.program}" + evidence.missed_hint(["disconnect-program"])
+        outcome = Outcome.if_tested(
+            f"{missed} while a copy was disconnected", len(changes), "changes", missed="" if missed else missing if last_check_s >= 0 else no_calm(evidence)
+        )
+        return conclusion(outcome, evidence, self, changes_s)
+
+    def holds(self, evidence: Evidence, since_s: float) -> bool:
+        """Returns true if a key has changed since then, and all caches have caught up with that change."""
+        changed_s = next((at_s for at_s, _, _ in self._changes(evidence) if at_s >= since_s), None)
+        try:
+            return changed_s is not None and not any(lapse.to_s == math.inf and lapse.from_s <= changed_s for lapse in self._all_lapses(evidence))
+        except ValueError:
+            return False
+
+    def _changes(self, evidence: Evidence) -> list[tuple[float, str, str | None]]:
+        return [(write.at_s, key, write.value) for key, write in evidence.writes_of(Keys(self.prefix, is_prefix=True))]
+
+    def _all_lapses(self, evidence: Evidence) -> Iterator[Lapse]:
+        """Raises ValueError if a copy's output cannot be read."""
+        changes = self._changes(evidence)
+        for copy in evidence.copies_of(self.program):
             printed = [(at_s, match[1]) for at_s, text in evidence.lines[copy] if (match := re.search(self.line, text))]
             if not printed:
-                return Outcome("UNKNOWN", f"{copy} printed no line that matches {self.line}{evidence.error_hint()}", 0, "changes")
+                raise ValueError(f"{copy} printed no line that matches {self.line}{evidence.error_hint()}")
             known_from_s = printed[0][0] if copy in evidence.truncated else 0.0
             starts_s = [0.0, *(life.from_s for life in evidence.lives.get(copy, ()))]
             printed += [(at_s, "{}") for at_s in starts_s if at_s >= known_from_s]
             try:
-                lapses += (lapse for lapse in self._lapses(copy, sorted(printed), changes) if lapse.to_s - lapse.from_s >= self.within)
+                yield from self._lapses(copy, sorted(printed), changes)
             except ValueError as error:
-                return Outcome("UNKNOWN", f"{copy} printed a cache that is not a JSON object: {error}", 0, "changes")
-        if violation := first_violation(lapses, evidence, self, len(changes), "changes"):
-            return violation
-        changes_s = sorted(at_s for at_s, _, _ in changes)
-        if untested := (_dropped_output(evidence, copies, len(changes), "changes") or untested_minority(evidence, self, len(changes), "changes", changes_s)):
-            return untested
-        last_check_s = max((healed_s for healed_s, _ in _long_calms(evidence, self.within)), default=-1.0)
-        faults = [fault for fault in evidence.faults_of(["disconnect-program"], copies) if fault[0] < last_check_s]
-        missed = count_during(changes_s, faults)
-        if not missed:
-            missing = f"no key below {self.prefix} changed during a fault disconnect-program of {self.program}" + evidence.missed_hint(["disconnect-program"])
-            return Outcome("UNKNOWN", missing if last_check_s >= 0 else _no_calm(evidence), len(changes), "changes")
-        return Outcome("PASS", f"{missed} while a copy was disconnected", len(changes), "changes")
+                raise ValueError(f"{copy} printed a cache that is not a JSON object: {error}") from None
 
     def _parse(self, text: str) -> dict[str, str]:
         """Keys may be printed without the prefix."""

@@ -62,6 +62,7 @@ class Machine(Program):
         self.is_paused = False
         self._data_dir = places.data_dir(name)
         self._may_exit = False
+        self.is_hit_at_start = False  # by a fault at one of its first requests, so it may exit instead of retrying
         self.untracked: list[str] = []  # the files that the last power loss could not roll back
         self._roll_backs = self._rolled_back_ns = 0
         library = find_own(LIBRARY) or find_beside(sys.argv[0], LIBRARY) if spec.preload else None
@@ -132,4 +133,4 @@ class Machine(Program):
         return _FirstProcess(self._channel)
 
     def _record_end(self, status: int | None) -> None:
-        super()._record_end(None if self._may_exit else status)
+        super()._record_end(None if self._may_exit or self.is_hit_at_start else status)

@@ -139,7 +139,7 @@ class NemesisTest(unittest.TestCase):
         self.addCleanup(wait_for_election.assert_called)
         kinds = KINDS.keys() - {"replace", "upgrade", "compact"}  # they need a cluster
         schedule = draw(2, 600, [f"m{number}" for number in range(5)], sorted(kinds), 1, ["worker-1"])
-        bench = Bench(*schedule.faults, size=5)
+        bench = Bench(*schedule.faults, Fault("blackhole-program", 600, 1, ("worker-1",)), size=5)
         bench.play()
         self.assertEqual({record["kind"] for record in bench.nemesis.records}, kinds)
         self.assertNotIn(None, [record["to_s"] for record in bench.nemesis.records])

@@ -58,11 +58,16 @@ def run_each(arguments: argparse.Namespace, infixes: Sequence[str], once: Callab
     return STATUS.get(worst([result["verdict"] for _, result in results]), UNDECIDED)
 
 
+def seeds_by_infix(arguments: argparse.Namespace, first_seed: int) -> dict[str, int]:
+    """Returns the seeds of the runs that the options ask for."""
+    return {"" if arguments.runs == 1 else f"-{seed}": seed for seed in range(first_seed, first_seed + arguments.runs)}
+
+
 def run_all(arguments: argparse.Namespace, first_seed: int, once: Callable[[int, str], dict[str, Any]], fail_fast: bool = False) -> int:
     """As many runs as the options ask for; `once` gets the seed and the infix, and returns the result. Returns the exit status."""
     if arguments.history is not None:
         history.create(arguments.history)
     for output in [path for path in (arguments.report, arguments.result) if path]:
         open(output, "a", encoding="utf-8").close()  # better refused now than after an hour
-    seeds = {"" if arguments.runs == 1 else f"-{seed}": seed for seed in range(first_seed, first_seed + arguments.runs)}
+    seeds = seeds_by_infix(arguments, first_seed)
     return run_each(arguments, list(seeds), lambda infix: once(seeds[infix], infix), fail_fast)

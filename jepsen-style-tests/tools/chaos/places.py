@@ -29,6 +29,10 @@ class Places:
             for port in ports:
                 port.release()
 
+    def ports(self) -> list[int]:
+        """Returns the ports that placeholders have got."""
+        return [port.number for ports in self._ports.values() for port in ports]
+
     def data_dir(self, copy: str) -> str:
         return self._data_dirs[copy]
 

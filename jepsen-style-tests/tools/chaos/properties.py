@@ -13,6 +13,7 @@ from typing import Any, Sequence
 from chaos.evidence import Evidence, Keys, Outcome
 from chaos.leader_probe import LeaderProbe
 from chaos.liveness import Agrees, Cache, Recovers
+from chaos.registry import Registry
 from chaos.safety import AtMostOnce, NoLostUpdate, OneLeader
 
 COMMAND_MAX_S = 60
@@ -49,7 +50,8 @@ class Command:
 
 
 ELECTIONS = (OneLeader, LeaderProbe)
-Property = OneLeader | NoLostUpdate | AtMostOnce | Recovers | Agrees | Cache | LeaderProbe | Command
+OF_COPIES = (Agrees, Cache, Registry)  # each copy of their `program` must reach a state
+Property = OneLeader | NoLostUpdate | AtMostOnce | Recovers | Agrees | Cache | Registry | LeaderProbe | Command
 PROPERTIES: dict[str, type[Property]] = {
     "one-leader": OneLeader,
     "leader-probe": LeaderProbe,
@@ -58,13 +60,14 @@ PROPERTIES: dict[str, type[Property]] = {
     "recovers": Recovers,
     "agrees": Agrees,
     "cache": Cache,
+    "registry": Registry,
     "command": Command,
 }
 
 
 def keys_of(wanted: Property) -> Keys | None:
     """Returns the keys whose writes the property needs."""
-    if isinstance(wanted, (AtMostOnce, Cache, Command)):
+    if isinstance(wanted, (AtMostOnce, Cache, Registry, Command)):
         return None if wanted.prefix is None else Keys(wanted.prefix, is_prefix=True)
     return None if isinstance(wanted, (Agrees, LeaderProbe)) else Keys(wanted.key)
 
@@ -75,7 +78,7 @@ def judge(wanted: Property, evidence: Evidence) -> dict[str, Any]:
     outcome = wanted.judge(evidence)
     if keys is not None and not any(recorded.covers(keys) for recorded in evidence.recorded):
         # The record ends early. A safety violation in it stands, but every other verdict needs the rest.
-        if outcome.verdict != "FAIL" or isinstance(wanted, (Recovers, Cache, Command)):
+        if outcome.verdict != "FAIL" or isinstance(wanted, (Recovers, Cache, Registry, Command)) or outcome.misses:
             outcome = Outcome(
                 "UNKNOWN", "not all writes were recorded: the keys were not watched, could not be read, or were compacted first", outcome.checked, outcome.unit
             )

@@ -1,35 +1,29 @@
 """Finds out what faults have done to the user's programs. A fault that did not reach them is no evidence."""
 
-import base64
 import dataclasses
 import time
-from typing import Any, Callable, Mapping, Sequence
+from typing import Any, Callable, Sequence
 
 from cluster import Faults
 
-from chaos.evidence import Write
 from chaos.kinds import KINDS
 from chaos.machine import Machine
 
 # The field of cluster.links.Impact that shows each kind of fault.
-IMPACTS = {"cut-program": "cut", "disconnect-program": "disconnected", "lose-program-answers": "lost_answers", "partition-program": "partitioned"}
+IMPACTS = {
+    "cut-program": "cut",
+    "disconnect-program": "disconnected",
+    "lose-program-answers": "lost_answers",
+    "partition-program": "partitioned",
+    "blackhole-program": "blackholed",
+}
 OF_CLIENTS = ("cut-clients", "delay-clients", "lose-answers")  # they affect only the member's own clients
-SHORT_BYTES = 128
-
-
-def is_sent_in(value: str, requests: bytes) -> bool:
-    """Returns true if requests in plain text contain the value: as a JSON string in base64, or as gRPC and ZooKeeper send it."""
-    raw = value.encode()
-    # Both put the length first. Without it, a short value would match by chance.
-    framed = bytes([len(raw)]) + raw if len(raw) < SHORT_BYTES else raw
-    return bool(raw) and (framed in requests or b'"' + base64.b64encode(raw) + b'"' in requests)
 
 
 @dataclasses.dataclass(eq=False)
 class _Watched:
     record: dict[str, Any]  # the fault, as the result has it
     reached: set[str] = dataclasses.field(default_factory=set)
-    unanswered: bytes = b""
     began: float = dataclasses.field(default_factory=time.monotonic)
     hits: dict[str, int] = dataclasses.field(default_factory=dict)  # by copy, before the fault
     hits_quorum: bool = False
@@ -44,7 +38,6 @@ class Reach:
         self._copies = {copy.name: copy for copy in copies}
         self._has_written = has_written
         self._in_force: list[_Watched] = []
-        self._ended: list[_Watched] = []
         if relay is not None:
             for copy in copies:
                 relay.track(copy)
@@ -83,7 +76,6 @@ class Reach:
         elif (watched.hits_quorum and self.uses_store()) or self._has_used(record["members"], watched.began):
             watched.reached.update(record["members"])
         self._in_force.remove(watched)
-        self._ended.append(watched)
         record["reached"] = [name for name in record["members"] if name in watched.reached]
         missed = [name for name in record["members"] if name not in watched.reached]
         if record["kind"] == "power-loss-program":
@@ -98,19 +90,6 @@ class Reach:
             for member, unused_s in self._relay.use_of(copy).unused_s.items()
         )
 
-    def unanswered(self, writes: Mapping[str, Sequence[Write]]) -> list[int]:
-        """Returns the revisions of the writes whose values were seen in requests that lost their answers."""
-        losses = [one for one in self._ended if one.unanswered]
-        return sorted(
-            {
-                write.revision
-                for of_key in writes.values()
-                for write in of_key
-                for loss in losses
-                if loss.record["from_s"] <= write.at_s <= loss.record["to_s"] and is_sent_in(write.value or "", loss.unanswered)
-            }
-        )
-
     def _collect(self, copies: Sequence[str]) -> None:
         """Credits each copy's latest impact to all of its faults in force, because faults can overlap."""
         if self._relay is None:
@@ -121,4 +100,3 @@ class Reach:
                 kind = watched.record["kind"]
                 if kind in IMPACTS and copy in watched.record["members"] and getattr(impact, IMPACTS[kind]):
                     watched.reached.add(copy)
-                    watched.unanswered += impact.unanswered if kind == "lose-program-answers" else b""

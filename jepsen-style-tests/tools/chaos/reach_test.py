@@ -1,10 +1,8 @@
 """Only faults that reached a program are evidence. Also tests when a run serves ZooKeeper clients, and when it stops early."""
 
 import argparse
-import base64
 import json
 import pathlib
-import random
 import tempfile
 import types
 import unittest
@@ -12,10 +10,10 @@ from unittest import mock
 
 from chaos import command, output, settings
 from chaos.crashes import judge_exits
-from chaos.evidence import Life, Write
+from chaos.evidence import Life
 from chaos.properties import Agrees, AtMostOnce, Cache, NoLostUpdate, OneLeader, Recovers
 from chaos.properties_test import JudgedTest, fault, record, values
-from chaos.reach import Reach, is_sent_in
+from chaos.reach import Reach
 from chaos.target import Refused
 from cluster.links import Impact
 
@@ -36,24 +34,6 @@ class ReachTest(unittest.TestCase):
         self.reach.begin(second)
         self.assertEqual([self.reach.end(one) for one in (first, second, other)], [["b"], ["a"], ["a"]])
         self.assertEqual([one["reached"] for one in (first, second, other)], [["a"], [], []])
-
-    def test_a_write_is_unanswered_if_its_value_was_in_such_a_request(self):
-        loss = fault(LOSING, 1, 3, "a")
-        self.reach.begin(loss)
-        self.impacts["a"] = Impact(False, False, True, b"\0\0\0\x03own")
-        self.reach.end(loss)
-        writes = [Write(2, 7, "own"), Write(2, 8, "other"), Write(2, 9, "o"), Write(2, 10, None), Write(4, 11, "own")]
-        self.assertEqual(self.reach.unanswered({"k": writes}), [7])
-
-    def test_values_are_found_in_all_three_protocols(self):
-        dice = random.Random(1)
-        for size in range(1, 300):
-            value = "".join(dice.choices("abcé", k=size))
-            raw = value.encode()
-            varint = bytes([len(raw)] if len(raw) < 128 else [len(raw) % 128 + 128, len(raw) // 128])
-            for request in (len(raw).to_bytes(4, "big") + raw, b"\x12" + varint + raw, json.dumps({"value": base64.b64encode(raw).decode()}).encode()):
-                self.assertTrue(is_sent_in(value, request), request)
-                self.assertFalse(is_sent_in(value + "x", request), request)
 
 
 class EvidenceTest(JudgedTest):
@@ -91,8 +71,12 @@ class EvidenceTest(JudgedTest):
             loss = fault(LOSING, 1.5, 3.5, "reader") | {"reached": ["reader"]}
             return record((2, "k/1", "a"), (3, "k/2", "b"), lines={"reader": [], "writer": []}, faults=[loss], **more)
 
-        self.expect("UNKNOWN", "aim that fault at all copies", AtMostOnce("k/"), under())
+        self.expect("UNKNOWN", "lost its answer", AtMostOnce("k/"), under())
         self.expect("PASS", "1 were applied", AtMostOnce("k/"), under(unanswered=[3]))
+
+    def test_a_write_during_the_fault_is_no_evidence_if_the_relay_saw_its_answer(self):
+        evidence = record((2, "k/1", "a"), lines={"w": []}, faults=[fault(LOSING, 1.5, 3.5, "w")], writers={2: "w"})
+        self.expect("UNKNOWN", "lost its answer", AtMostOnce("k/"), evidence)
 
     def test_a_program_that_lacks_the_variable_is_told_the_option(self):
         evidence = values(lives={"w": [Life(0, 1, 1)]}, errors={"w": [(0.5, "KeyError: 'CONCLAVE_ZOOKEEPER'")]})
@@ -128,6 +112,17 @@ class OptionsTest(unittest.TestCase):
             self.assertFalse(unwanted.zookeeper)
         with self.assertRaisesRegex(Refused, "not etcd"):
             self.settings("--server=etcd", "--zookeeper")
+
+    def test_a_run_stops_at_a_violation_unless_it_is_told_not_to(self):
+        chosen = [self.settings(), self.settings("--fail-fast"), self.settings("--no-fail-fast"), self.settings(**{"fail-fast": False})]
+        self.assertEqual([(one.fail_fast, one.is_hasty) for one in chosen], [(True, False), (True, True), (False, False), (False, False)])
+
+    def test_a_command_gets_one_cluster_unless_the_user_allows_more(self):
+        with_command = {"properties": [{"command": {"run": "true"}}]}
+        chosen = [self.settings(), self.settings(**with_command), self.settings("--jobs=3", **with_command), self.settings(jobs=2)]
+        self.assertEqual([one.jobs for one in chosen], [None, 1, 3, 2])
+        with self.assertRaisesRegex(Refused, "expected 1 to"):
+            self.settings("--jobs=0")
 
     def test_fail_fast_skips_the_runs_after_a_violation(self):
         verdicts = ["PASS", "UNKNOWN", "FAIL", "PASS"]

@@ -74,4 +74,4 @@ class Readiness:
 
 
 def _is_gone(copy: Machine) -> bool:
-    return not copy.spec.restart and not copy.is_running()
+    return not copy.spec.restart and not copy.is_hit_at_start and not copy.is_running()

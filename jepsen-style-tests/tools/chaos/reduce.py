@@ -3,7 +3,7 @@
 import dataclasses
 from typing import Callable, Sequence
 
-from chaos.schedule import SHORTEST_S, Fault, Schedule, tightened
+from chaos.schedule import SHORTEST_S, Fault, Schedule, rounds_of, tightened
 
 
 class Reducer:
@@ -16,8 +16,11 @@ class Reducer:
         self._rest_s = rest_s
         self.tries = 0
 
-    def reduce(self, schedule: Schedule) -> Schedule:
-        """The shortest schedule found to fail: perhaps the given one."""
+    def reduce(self, schedule: Schedule, ends_at_violation: bool = False) -> Schedule:
+        """The shortest schedule found to fail: perhaps the given one. If it `ends_at_violation`, its last rounds are the likely cause."""
+        rounds = rounds_of(schedule.faults) if ends_at_violation else []
+        suffixes = ([fault for faults in rounds[-count:] for fault in faults] for count in (1, 2) if count < len(rounds))
+        schedule = next(filter(None, (self._try(schedule, faults) for faults in suffixes)), schedule)
         part = max(1, len(schedule.faults) // 2)
         while schedule.faults:
             shorter = self._without_parts(schedule, part)
@@ -48,7 +51,7 @@ class Reducer:
         return schedule
 
     def _with_shorter(self, schedule: Schedule, position: int) -> Schedule:
-        while (fault := schedule.faults[position]).for_s >= 2 * SHORTEST_S:
+        while (fault := schedule.faults[position]).for_s >= 2 * SHORTEST_S and not fault.request:
             half = dataclasses.replace(fault, for_s=round(fault.for_s / 2, 3))
             shorter = self._try(schedule, (*schedule.faults[:position], half, *schedule.faults[position + 1 :]))
             if shorter is None:

@@ -112,6 +112,14 @@ SERVICE = _record(
     terms=_list(_record(key=_text(), copy=_name, token=_digits, from_s=_moment, to_s=_number, writes=_count)),
     output=_list(_record(at_s=_moment, copy=_name, stream=_name, text=_text())),
     exits=_list(_record(at_s=_moment, copy=_name, status=_digits)),
+    store=_optional(
+        _record(
+            at_s=_moment,
+            count=_count,
+            keys=_list(_record(key=_text(), value=_text(), lease=_name, created=_digits, modified=_digits, writer=_name)),
+            leases=_list(_record(id=_name, ttl_s=_count, left_s=_count)),
+        )
+    ),
 )
 FAULTS = _list(_record(from_s=_moment, to_s=_number, kind=_name, members=_list(_name), reached=_optional(_list(_name)), text=_text()))
 JUDGED = {
@@ -143,6 +151,7 @@ RESULT = _record(
     properties=_list(_record(name=_text(), **JUDGED)),
     reduced=_optional(_record(command=_text(COMMAND_MAX), faults=FAULTS)),
     service=_optional(SERVICE),
+    clusters=_list(_record(from_s=_moment, to_s=_moment)),
     cpu_waits=_list(_sample),
     resources=_list(_record(name=_name, unit=_name, samples=_list(_sample))),
 )

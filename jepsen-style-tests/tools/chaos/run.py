@@ -3,29 +3,36 @@
 import contextlib
 import dataclasses
 import datetime
+import os
 import time
-from typing import Any, Sequence
+from typing import Any, Callable, Protocol, Sequence
 
-from cluster import Binary, Member
+from cluster import Binary, Member, MemberFailed
 
-from chaos.load import ZOOKEEPER, LOOK_EVERY_S, Load, compared
+from chaos.load import ZOOKEEPER, LOOK_EVERY_S, ClientsFailed, Load, compared
 from chaos.display import Display
 from chaos.headline import had_effect
 from chaos.history import History
-from chaos.leaders import LeaderWatch
+from chaos.leaders import EVERY_S, SELDOM_S, LeaderWatch
 from chaos.nemesis import Nemesis
 from chaos.overload import Overload
 from chaos.recovery import Recoveries
-from chaos.scenario import Scenario
+from chaos.scenario import Scenario, ScenarioError
 from chaos.schedule import Schedule
 from chaos.security import Security
 from chaos.service import Service
-from chaos.target import Target, lift_alarms, running, started
+from chaos.service_rounds import Round
+from chaos.store import NoAnswer
+from chaos.target import Refused, Target, lift_alarms, running, started
 from chaos.times import text_of
+from chaos.traffic import Step
 
+EXPECTED = (Refused, ScenarioError, ClientsFailed, MemberFailed, NoAnswer, ValueError, OSError)  # whose texts are for users
 ENDS = "members end only by faults"
 WORST_FIRST = ("FAIL", "INVALID", "UNKNOWN", "PASS")
-CHECK_EVERY_S = 1.0  # with fail_fast
+CHECK_EVERY_S = 1.0
+SHARES_WITHIN_S = 0.5  # after the service is up, its programs have opened their files and ports
+REST_MIN_S = 1.0
 CHECK_SHARE_MAX = 0.1  # of the time, because each check reads the whole record
 
 
@@ -53,7 +60,7 @@ class Plan:
     flags: tuple[str, ...] = ()  # for every server
     security: Security = Security()
     zookeeper: bool = False  # for the user's programs
-    fail_fast: bool = False
+    fail_fast: bool = False  # stops soon after a violation by the user's programs
 
     @property
     def versions(self) -> tuple[Binary, ...]:
@@ -79,10 +86,34 @@ def worst(verdicts: Sequence[str]) -> str:
     return min(verdicts, key=WORST_FIRST.index, default="INVALID")
 
 
-class Run:
-    """Everything happens on the thread that calls `go`, for members and programs must be started by one that lives on."""
+@dataclasses.dataclass(frozen=True)
+class Progress:
+    """What a cluster reports when it asks for a round."""
 
-    def __init__(self, plan: Plan, schedule: Schedule, display: Display, history: History | None = None):
+    lease_s: float
+    steps: Sequence[Step] = ()  # after the calm round
+    has_missed: bool = False  # the request of its last round did not come
+
+
+class Dealer(Protocol):
+    """Connects a run with the others that go on in parallel."""
+
+    def up(self, is_up: bool, shared: str) -> None:
+        """Takes the state of the service after its start, and a resource that it would share with other clusters, or ""."""
+
+    def next_round(self, progress: Progress, wait: Callable[[float], None]) -> Round | None:
+        """Returns the next round, or None at the end. Calls `wait` until that is known."""
+
+
+class Run:
+    """Everything happens on the thread that calls `go`, for members and programs must be started by one that lives on. After its schedule,
+    it plays the rounds of the `dealer`."""
+
+    def __init__(self, plan: Plan, schedule: Schedule, display: Display, history: History | None = None, dealer: Dealer | None = None):
+        self.played = schedule  # in the end, without the faults after an early stop
+        self._dealer = dealer
+        self._has_violation = False
+        self._has_settled = False  # after a round of the dealer
         self._plan = plan
         self._schedule = schedule
         self._display = display
@@ -122,7 +153,7 @@ class Run:
             stack.enter_context(self._overload.recording(self._clock))
             if self._load is not None:
                 self._load.began = self._began
-            self._leaders = stack.enter_context(LeaderWatch(self._target.addresses, self._clock))
+            self._leaders = stack.enter_context(LeaderWatch(self._target.addresses, self._clock, EVERY_S if self._load else SELDOM_S))
             self._service = stack.enter_context(
                 contextlib.closing(
                     Service(scenario.programs, scenario.properties, self._target, self._plan.members, self._clock, self._wait, scenario.lease_max_s)
@@ -132,12 +163,7 @@ class Run:
                 self._schedule, self._target.faults, self._target.members, self._service.copies, self._clock, self._leaders.now, self, self._plan.versions
             )
             self._nemesis.service = self._service
-            self._service.wait_until_up(self._display.line)
-            self._nemesis.postpone(self._clock())
-            while (self._clock() < self._nemesis.end_s or self._advances_late()) and not self._stops_early():
-                self._until(min(self._nemesis.end_s, self._clock() + CHECK_EVERY_S))
-            self._nemesis.heal()
-            self._until_calm()
+            self._play(scenario)
             seconds = self._clock()
             properties = self._judge_properties(seconds)
             verdicts = self._judge_load()
@@ -151,7 +177,7 @@ class Run:
         self._history.is_conclusive = not (
             judged < set(self._plan.workloads)
             or self._stopped_s is not None
-            or bool(self._schedule.faults) > any(had_effect(fault, bool(verdicts)) for fault in self._nemesis.records)
+            or bool(self.played.faults) > any(had_effect(fault, bool(verdicts)) for fault in self._nemesis.records)
         )
         if verdict == "PASS" and not self._history.is_conclusive:
             verdict = "INVALID"
@@ -176,6 +202,42 @@ class Run:
             "cpu_waits": self._overload.samples,
             "service": self._service.summary,
         }
+
+    def _play(self, scenario: Scenario) -> None:
+        """Blocks until the last fault has been healed and can be judged."""
+        is_up = self._service.wait_until_up(self._display.line)
+        if self._dealer is not None:
+            self._wait(SHARES_WITHIN_S if self._service.copies else 0)
+            is_up &= all(copy.is_running() or copy.spec.restart for copy in self._service.copies)
+            self._dealer.up(is_up, self._service.shared_resource(os.path.dirname(os.path.abspath(scenario.path))))
+        self._nemesis.postpone(self._clock())
+        while (self._clock() < self._nemesis.end_s or self._advances_late()) and not self._stops_early():
+            self._until(min(self._nemesis.end_s, self._clock() + CHECK_EVERY_S))
+        progress = Progress(self._service.aim.lease_s() if self._service.copies else 0.0)
+        while self._dealer is not None and not self._stops_early() and (dealt := self._dealer.next_round(progress, self._wait)):
+            progress = self._play_round(dealt)
+        self.played = self._nemesis.begun
+        if self._nemesis.next_s is not None or not (self._dealer and self._has_settled):
+            self._nemesis.heal()
+            self._until_calm()
+
+    def _play_round(self, dealt: Round) -> Progress:
+        if not dealt.faults:
+            is_over = self._service.calm_round()
+            while not is_over() and not self._stops_early():
+                self._wait(LOOK_EVERY_S)
+            return Progress(self._service.aim.lease_s(), self._service.traffic.steps())
+        missed = len(self._nemesis.missed)
+        self._nemesis.extend(dealt.faults, self._plan.rest_s)
+        while self._nemesis.next_s is not None and not self._stops_early():
+            self._until(min(self._nemesis.next_s, self._clock() + CHECK_EVERY_S))
+            self._nemesis.advance()
+        if self._stopped_s is None:
+            self._wait(REST_MIN_S)
+            self._until_calm()
+            self._has_settled = True
+            self._next_check_s = 0.0  # a violation must be found before the next round
+        return Progress(self._service.aim.lease_s(), has_missed=len(self._nemesis.missed) > missed)
 
     # ---- What the nemesis tells. ----
 
@@ -227,18 +289,19 @@ class Run:
         return self._clock() < self._nemesis.end_s
 
     def _stops_early(self) -> bool:
-        """Returns true if the plan asks to stop at the first violation, and there is one."""
+        """Looks for the first violation, which also saves the state of the store. Returns true if there is one, and the plan asks to stop."""
         now = self._clock()
-        if not self._plan.fail_fast or now < self._next_check_s:
-            return False
+        if self._has_violation or now < self._next_check_s or not (self._plan.fail_fast or self._service.copies):
+            return self._stopped_s is not None
         failed = (
             ENDS if self._ended else self._service.violation(self._nemesis.records, lambda verdict: str(self._overload.applied(verdict)["verdict"]) == "FAIL")
         )
         self._next_check_s = now + max(CHECK_EVERY_S, (self._clock() - now) / CHECK_SHARE_MAX)
-        if failed is not None:
+        self._has_violation = failed is not None
+        if failed is not None and self._plan.fail_fast:
             self._stopped_s = now
             self._display.line(f"stopping early, because this check failed: {failed}")
-        return failed is not None
+        return self._stopped_s is not None
 
     def _until_calm(self) -> None:
         """Until the last heal can be judged."""
@@ -247,7 +310,7 @@ class Run:
         is_settled = self._service.settling(self._overload.extends_wait)
         latest_s = healed_s + self._plan.rest_s - 1.0 + LOOK_EVERY_S
         while (self._recoveries.waits and (self._clock() < latest_s or self._overload.extends_wait(healed_s, self._clock()))) or not (
-            self._stopped_s is not None or is_settled()
+            self._stops_early() or is_settled()
         ):
             self._wait(0.05)
 

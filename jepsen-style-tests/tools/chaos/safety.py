@@ -7,6 +7,7 @@ import re
 from typing import Sequence
 
 from chaos.evidence import Evidence, Interval, Keys, Line, Outcome, Write, shortened
+from chaos.take_over import missed_take_over
 
 SILENCING = ("pause-program", "cut-program", "disconnect-program")  # a leader can survive the loss of its lease in these
 DEPOSING = (*SILENCING, "partition-program")
@@ -44,10 +45,10 @@ def count_during(times_s: Sequence[float], faults: Sequence[Interval]) -> int:
 
 
 def _count_unanswered(writes: Sequence[Write], evidence: Evidence) -> int:
-    """Returns how many of the writes have certainly lost their answers. The store does not record the writer, so either the request was
-    seen, or the fault hit all copies. Records of earlier releases have no field `reached`, and all their faults count."""
+    """Returns how many of the writes have lost their answers. Earlier releases did not decode requests, so in their records a write also
+    counts if it happened during a fault that hit all copies."""
     of_all = [fault for fault in evidence.faults if "reached" not in fault or set(fault["members"]) >= evidence.lines.keys()]
-    losses = dataclasses.replace(evidence, faults=of_all).faults_of([LOSING])
+    losses = dataclasses.replace(evidence, faults=of_all).faults_of([LOSING]) if evidence.writers is None else []
     seen = set(evidence.unanswered)
     return sum(write.revision in seen or any(from_s <= write.at_s <= to_s for from_s, to_s in losses) for write in writes)
 
@@ -63,19 +64,24 @@ def _came_back(copy: str, replaced_s: float, last_write_s: float, evidence: Evid
 
 @dataclasses.dataclass(frozen=True)
 class OneLeader:
-    """Each value of the key contains the fencing token of its writer, and no lower token follows a higher one."""
+    """Each value of the key contains the fencing token of its writer. No lower token follows a higher one, and no two copies share one."""
 
     key: str
     token: str = r"(\d+)"
     within: float = 0.0
     lease: float = 0.0  # how long a leadership outlives its process, if the leases in the store do not show that
-    writer: str = "()"  # a pattern; the default finds the same empty name in all values
+    writer: str = ""  # a pattern for the writer's name, which replaces what the relay has seen
     name = "one leader at a time"
+
+    def leaders(self, evidence: Evidence) -> dict[int, str]:
+        """Returns the copy that first wrote each token, as far as that is known."""
+        tokens = [] if self.writer else numbered(self.token, evidence.writes.get(self.key, ()))
+        return {**evidence.leaders.get(self.key, {}), **{token: copy for write, token in reversed(tokens) if (copy := evidence.writer_of(write))}}
 
     def judge(self, evidence: Evidence) -> Outcome:
         writes = evidence.writes.get(self.key, ())
         tokens = numbered(self.token, writes)
-        leaders = evidence.leaders.get(self.key, {})
+        leaders = self.leaders(evidence)
         hand_overs = deposed = 0
         for (last, old), (write, new) in itertools.pairwise(tokens):
             if new < old:
@@ -89,23 +95,29 @@ class OneLeader:
                     copies,
                     [_shown(self.key, last, leaders.get(old)), _shown(self.key, write, leaders.get(new))],
                 )
-            if new > old:
+            if new > old and (old not in leaders or leaders[old] != leaders.get(new)):
                 hand_overs += 1
                 deposed += old in leaders and _came_back(leaders[old], write.at_s, tokens[-1][0].at_s, evidence)
-        if shared := self._shared_token(tokens):
+        if shared := self._shared_token(tokens, evidence):
             return shared
-        missing = _unreadable(self.token, writes, evidence)
-        if not missing and not deposed:
-            missing = (
-                f"{hand_overs} hand-overs, but no leader came back after it was replaced; "
-                "that takes pause-program or cut-program on the leading copy, for longer than its lease, and another copy" + evidence.missed_hint(SILENCING)
-            )
-            if hand_overs and not leaders:
-                missing = "the leading copy could not be identified; put {name} into the values of the key, or aim a fault at leading-copy"
-        return Outcome("UNKNOWN" if missing else "PASS", missing or f"{hand_overs} hand-overs, {deposed} from a leader that came back", len(tokens), "writes")
+        if unreadable := _unreadable(self.token, writes, evidence):
+            return Outcome("UNKNOWN", unreadable, len(tokens), "writes")
+        signs = [(write.at_s, leaders.get(token)) for write, token in tokens]
+        if vacancy := missed_take_over(signs, evidence, self, len(tokens), "writes"):
+            return vacancy
+        missing = (
+            f"{hand_overs} hand-overs, but no leader came back after it was replaced; "
+            "that takes pause-program or cut-program on the leading copy, for longer than its lease, and another copy" + evidence.missed_hint(SILENCING)
+        )
+        if hand_overs and not leaders:
+            missing = "the leading copy could not be identified; put {name} into the values of the key, or aim a fault at leading-copy"
+        return Outcome.if_tested(f"{hand_overs} hand-overs, {deposed} from a leader that came back", len(tokens), "writes", deposed="" if deposed else missing)
 
-    def _shared_token(self, tokens: Sequence[tuple[Write, int]]) -> Outcome | None:
-        signed = [(write, token, match[1]) for write, token in tokens if (match := re.search(self.writer, write.value or ""))]
+    def _shared_token(self, tokens: Sequence[tuple[Write, int]], evidence: Evidence) -> Outcome | None:
+        if self.writer:
+            signed = [(write, token, match[1]) for write, token in tokens if (match := re.search(self.writer, write.value or ""))]
+        else:
+            signed = [(write, token, copy) for write, token in tokens if (copy := evidence.writer_of(write))]
         for (last, old, first), (write, new, second) in itertools.pairwise(signed):
             if old == new and first != second:
                 return Outcome(
@@ -114,9 +126,10 @@ class OneLeader:
                     len(tokens),
                     "writes",
                     write.at_s,
-                    events=[_shown(self.key, last), _shown(self.key, write)],
+                    [name for name in (first, second) if name in evidence.lines],
+                    [_shown(self.key, last, evidence.writer_of(last)), _shown(self.key, write, evidence.writer_of(write))],
                 )
-        unsigned = len(tokens) - len(signed)
+        unsigned = len(tokens) - len(signed) if self.writer else 0
         return Outcome("UNKNOWN", f"the pattern {self.writer} finds no writer in {unsigned} values", len(tokens), "writes") if unsigned else None
 
 
@@ -140,14 +153,16 @@ class NoLostUpdate:
                     len(numbers),
                     "updates",
                     write.at_s,
-                    events=[_shown(self.key, last), _shown(self.key, write)],
+                    list(filter(None, map(evidence.writer_of, (last, write)))),
+                    [_shown(self.key, last, evidence.writer_of(last)), _shown(self.key, write, evidence.writer_of(write))],
                 )
         if numbers and writes[-1].value is None:
             return Outcome("FAIL", f"revision {writes[-1].revision}: the counter was deleted at {numbers[-1][1]}", len(numbers), "updates", writes[-1].at_s)
-        missing = _unreadable(self.number, writes, evidence)
-        if not missing and not any(numbers[0][0].at_s < from_s and to_s < numbers[-1][0].at_s for from_s, to_s in evidence.faults_of(SILENCING)):
-            missing = "no fault paused, cut off or disconnected a copy between two updates" + evidence.missed_hint(SILENCING)
-        return Outcome("UNKNOWN" if missing else "PASS", missing, len(numbers), "updates")
+        if unreadable := _unreadable(self.number, writes, evidence):
+            return Outcome("UNKNOWN", unreadable, len(numbers), "updates")
+        is_tested = any(numbers[0][0].at_s < from_s and to_s < numbers[-1][0].at_s for from_s, to_s in evidence.faults_of(SILENCING))
+        missing = "no fault paused, cut off or disconnected a copy between two updates" + evidence.missed_hint(SILENCING)
+        return Outcome.if_tested("", len(numbers), "updates", silenced="" if is_tested else missing)
 
 
 @dataclasses.dataclass(frozen=True)
@@ -174,17 +189,12 @@ class AtMostOnce:
                     len(first),
                     "requests",
                     write.at_s,
-                    events=[_shown(*first[match[1]]), _shown(key, write)],
+                    events=[_shown(its_key, one, evidence.writer_of(one)) for its_key, one in (first[match[1]], (key, write))],
                 )
             first[match[1]] = key, write
-        unanswered = _count_unanswered([write for _, write in first.values()], evidence)
-        if unanswered:
-            unchecked = f"; {without_id} values had no ID" if without_id else ""
-            return Outcome("PASS", f"{unanswered} were applied while answers were lost{unchecked}", len(first), "requests")
         if not first:
-            missing = f"the pattern {self.id} finds no ID in any value{evidence.error_hint()}"
-        elif count_during(sorted(write.at_s for _, write in first.values()), evidence.faults_of([LOSING])):
-            missing = f"the requests during {LOSING} may have come from copies that got their answers; aim that fault at all copies of all programs"
-        else:
-            missing = f"no request was applied during a fault {LOSING}{evidence.missed_hint([LOSING])}"
-        return Outcome("UNKNOWN", missing, len(first), "requests")
+            return Outcome("UNKNOWN", f"the pattern {self.id} finds no ID in any value{evidence.error_hint()}", 0, "requests")
+        unanswered = _count_unanswered([write for _, write in first.values()], evidence)
+        explanation = f"{unanswered} were applied while answers were lost" + (f"; {without_id} values had no ID" if without_id else "")
+        missing = f"no request was applied that lost its answer in a fault {LOSING}{evidence.missed_hint([LOSING])}"
+        return Outcome.if_tested(explanation, len(first), "requests", unanswered="" if unanswered else missing)

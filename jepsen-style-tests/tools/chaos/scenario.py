@@ -108,6 +108,7 @@ SETTINGS = (
     "grants",
     "zookeeper",
     "fail-fast",
+    "jobs",
 )
 
 

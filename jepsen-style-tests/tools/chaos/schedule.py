@@ -6,7 +6,7 @@ import json
 from typing import Any, Collection, Iterable, Mapping, Sequence
 
 from chaos.dice import Dice
-from chaos.kinds import FOLLOWERS, KINDS, LEADER, LEADING_COPY, STANDBY_COPIES, USED_MEMBER, Kind
+from chaos.kinds import FOLLOWERS, KINDS, LEADER, LEADING_COPY, OTHER_COPIES, STANDBY_COPIES, USED_MEMBER, Kind
 from chaos.yaml_text import parse_yaml
 
 LEAD_IN_S = 1.0  # load without faults, at first
@@ -15,13 +15,24 @@ RANDOM_ROUNDS, ROUND_S = 3, 4.0
 SHORTEST_S = 0.5
 FAULTS_AT_ONCE = (1, 1, 1, 2, 2, 3)
 OUTAGE, OUTAGE_FROM_S = "power-loss", 30.0  # a schedule of this length has a power loss of all members
+# What the relay does at a request, by the kind of the fault and whether it comes before the request.
+TRAPS = {
+    ("pause-program", True): "hold-request",
+    ("kill-program", True): "hold-request",
+    ("pause-program", False): "hold-answer",
+    ("kill-program", False): "hold-answer",
+    ("lose-program-answers", False): "lose-answer",
+}
 
 
 @dataclasses.dataclass(frozen=True)
 class Fault:
     """`members` are names, or "leader", "follower1", ..., "leading-copy": those are decided when it happens. With `past_lease`, a
     fault first lasts until the service's leases have expired, and then for `for_s`. With `settle`, the next round waits until the
-    service has outlived its leases without faults."""
+    service has outlived its leases without faults. Time limits apply only once the service is back, or `grace_s` after the heal.
+
+    With `before` or `after`, the fault waits for a request of that name, and hits the one of `members` that sends it. With `changed`,
+    only a request that changes the store counts. `restart` first restarts the members, so that they repeat their first requests."""
 
     kind: str
     at_s: float
@@ -31,6 +42,15 @@ class Fault:
     one_way: bool = False
     past_lease: bool = False
     settle: bool = False
+    grace_s: float = 0.0
+    before: str = ""
+    after: str = ""
+    changed: bool = False
+    restart: bool = False
+
+    @property
+    def request(self) -> str:
+        return self.before or self.after
 
     @property
     def end_s(self) -> float:
@@ -38,22 +58,22 @@ class Fault:
 
     def to_dict(self) -> dict[str, Any]:
         """Only what differs from the defaults."""
-        fields = {field.name: getattr(self, field.name) for field in dataclasses.fields(self)}
-        defaults = {"amount": 0.0, "one_way": False, "past_lease": False, "settle": False}
-        return {name: list(value) if name == "members" else value for name, value in fields.items() if name not in defaults or value != defaults[name]}
+        fields = {field.name: value for field in dataclasses.fields(self) if (value := getattr(self, field.name)) != field.default}
+        return fields | {"members": list(self.members)}
 
     @staticmethod
     def of(fields: Any, members: Sequence[str], programs: Sequence[str]) -> "Fault":
         """Of what a file says; raises ValueError."""
-        if not isinstance(fields, dict) or not fields.keys() <= {field.name for field in dataclasses.fields(Fault)}:
-            raise ValueError(f"invalid fault {fields} (expected kind, at_s, for_s, members, and optionally amount, one_way, past_lease, settle)")
+        expected = [field.name for field in dataclasses.fields(Fault)]
+        if not isinstance(fields, dict) or not fields.keys() <= set(expected):
+            raise ValueError(f"invalid fault {fields} (expected {', '.join(expected[:4])}, and optionally {', '.join(expected[4:])})")
         kind = KINDS.get(fields.get("kind", ""))
         if kind is None:
             raise ValueError(f"unknown kind of fault {fields.get('kind')!r} (expected one of {', '.join(KINDS)})")
         names = fields.get("members")
         known = {*programs} if kind.hits == "program" else {*members, LEADER, *FOLLOWERS[: len(members) - 1]}
         if programs:
-            known |= {LEADING_COPY, STANDBY_COPIES} if kind.hits == "program" else {USED_MEMBER}
+            known |= {LEADING_COPY, OTHER_COPIES, STANDBY_COPIES} if kind.hits == "program" else {USED_MEMBER}
         if not isinstance(names, list) or not names or not set(names) <= known:
             raise ValueError(f"{kind.name}: members are {names} (expected a list of {', '.join(sorted(known))})")
         if (kind.hits == "pair" and len(names) != 2) or (kind.hits == "side" and len(names) >= len(members)):
@@ -68,13 +88,22 @@ class Fault:
                 bool(fields.get("one_way", False)),
                 bool(fields.get("past_lease", False)),
                 bool(fields.get("settle", False)),
+                float(fields.get("grace_s", 0)),
+                str(fields.get("before", "")),
+                str(fields.get("after", "")),
+                bool(fields.get("changed", False)),
+                bool(fields.get("restart", False)),
             )
         except (KeyError, TypeError, ValueError) as error:
             raise ValueError(f"{kind.name}: needs at_s and for_s, in seconds ({error!r})") from None
-        if not (0 <= fault.at_s < 1e6 and 0 < fault.for_s < 1e6):
+        if not (0 <= fault.at_s < 1e6 and 0 < fault.for_s < 1e6 and 0 <= fault.grace_s < 1e6):
             raise ValueError(f"{kind.name}: invalid timing: at {fault.at_s:g} s for {fault.for_s:g} s")
         if fault.past_lease and not programs:
             raise ValueError(f"{kind.name}: past_lease needs a run with your programs")
+        if fault.request and ((kind.name, bool(fault.before)) not in TRAPS or (fault.before and fault.after)):
+            raise ValueError(f"{kind.name}: only pause-program and kill-program take `before` or `after`, and lose-program-answers takes `after`")
+        if (fault.changed and not fault.after) or (fault.restart and not fault.request):
+            raise ValueError(f"{kind.name}: `changed` needs `after`, and `restart` needs `before` or `after`")
         return fault
 
 
@@ -102,6 +131,8 @@ class Schedule:
         if not isinstance(fields, dict) or not fields.keys() <= {"seconds", "faults"} or not isinstance(fields.get("faults"), list):
             raise ValueError("a schedule needs `seconds` and a list of `faults`")
         faults = sorted((Fault.of(fault, members, programs) for fault in fields["faults"]), key=lambda fault: fault.at_s)
+        if any(later.at_s < fault.end_s for fault, later in itertools.pairwise(fault for fault in faults if fault.request)):
+            raise ValueError("faults with `before` or `after` cannot overlap each other")
         last_s = max((fault.end_s for fault in faults), default=0.0)
         seconds = fields.get("seconds", last_s + LEAD_IN_S)
         if not isinstance(seconds, (int, float)) or seconds < last_s:
@@ -160,7 +191,7 @@ def draw(
     service is to return. The given `rounds` come first, unless they would take up the whole time, and later one of them after every two drawn rounds.
     `targets` are the programs for the kinds that cannot hit all."""
     dice = Dice(seed)
-    kinds = list(kinds)
+    kinds = [kind for kind in kinds if KINDS[kind].is_drawn]
     deck = _Deck(dice, [KINDS[kind] for kind in kinds])
     faults: list[Fault] = []
     begin = LEAD_IN_S
@@ -196,6 +227,16 @@ def draw(
     if OUTAGE in kinds and seconds >= OUTAGE_FROM_S:
         faults = _with_outage(faults, members)
     return Schedule(seconds, tuple(sorted(faults, key=lambda fault: fault.at_s)))
+
+
+def rounds_of(faults: Sequence[Fault]) -> list[list[Fault]]:
+    """Splits faults that are sorted by their start wherever none is in force."""
+    rounds: list[list[Fault]] = []
+    for fault in faults:
+        if not rounds or fault.at_s > max(earlier.end_s for earlier in rounds[-1]):
+            rounds.append([])
+        rounds[-1].append(fault)
+    return rounds
 
 
 def tightened(schedule: Schedule, faults: Sequence[Fault], rest_s: float) -> Schedule:

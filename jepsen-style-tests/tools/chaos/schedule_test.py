@@ -55,7 +55,7 @@ class DrawTest(unittest.TestCase):
 
     def test_every_kind_comes_up_and_is_valid(self):
         schedule = draw(1, 600, MEMBERS, KINDS, REST_S, ["worker-1"])
-        self.assertEqual({fault.kind for fault in schedule.faults}, set(KINDS))
+        self.assertEqual({fault.kind for fault in schedule.faults}, KINDS.keys() - {"blackhole-program"})
         self.assertTrue(any(fault.members == ("leader",) for fault in schedule.faults))
         self.assertTrue(any(fault.one_way for fault in schedule.faults))
         self.assertEqual(Schedule.parse(schedule.to_text(indent=1), MEMBERS, ["worker-1"]), schedule)
@@ -111,6 +111,22 @@ class FileTest(unittest.TestCase):
         self.assertIn("`faults`", self.refused("[]"))
         self.assertIn("not valid YAML", self.refused("{"))
 
+    def test_a_fault_at_a_request(self):
+        def parsed(*fields):
+            return Schedule.parse(json.dumps({"faults": [{"at_s": 1, "for_s": 1, "members": ["w"]} | one for one in fields]}), MEMBERS, ["w"])
+
+        pause = {"kind": "pause-program", "after": "Put a*", "changed": True, "restart": True}
+        self.assertEqual(Schedule.parse(parsed(pause).to_text(), MEMBERS, ["w"]).faults[0].to_dict(), {"at_s": 1, "for_s": 1, "members": ["w"]} | pause)
+        for error, *faults in (
+            ("only pause-program", {"kind": "cut-program", "after": "Put a"}),
+            ("only pause-program", {"kind": "lose-program-answers", "before": "Put a"}),
+            ("only pause-program", pause | {"before": "Put a"}),
+            ("`changed` needs", {"kind": "kill-program", "before": "Put a", "changed": True}),
+            ("cannot overlap", pause, pause),
+        ):
+            with self.subTest(faults), self.assertRaisesRegex(ValueError, error):
+                parsed(*faults)
+
 
 class TightenedTest(unittest.TestCase):
     def test_idle_time_goes_and_overlaps_stay(self):
@@ -145,6 +161,11 @@ class ReducerTest(unittest.TestCase):
         self.assertLess(max(fault.for_s for fault in shortest.faults), 1.0)
         self.assertLess(shortest.seconds, 13)
         self.assertLess(reducer.tries, 60)
+
+    def test_begins_with_the_round_before_the_violation(self):
+        schedule = Schedule(200, tuple(kill(10 * number + 1, 0.5, f"m{number}") for number in range(16)))
+        reducer = Reducer(lambda candidate: any(fault.members == ("m15",) for fault in candidate.faults), lambda _: True, REST_S)
+        self.assertEqual((len(reducer.reduce(schedule, ends_at_violation=True).faults), reducer.tries), (1, 2))
 
     def test_finds_that_no_fault_is_needed(self):
         self.assertEqual(self.reduce(Schedule(20, (kill(2), kill(9))), lambda faults: True)[0].faults, ())

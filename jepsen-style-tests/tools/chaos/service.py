@@ -1,32 +1,41 @@
 """The user's service beside a cluster: its programs, the record of their writes, and the verdicts on both."""
 
 import contextlib
-import dataclasses
 import math
 import re
+import time
 from typing import Any, Callable, Mapping, Sequence
 
 from cluster import HANG_LIMIT_S
 
-from chaos import crashes, readiness
+from chaos import crashes, readiness, sharing
 from chaos.aim import Aim, Leadership
 from chaos.evidence import Evidence, Interval, Keys
 from chaos.leader_probe import LeaderProbe
-from chaos.liveness import Agrees, Cache, Recovers
+from chaos.liveness import IN_FLIGHT_S, Agrees, Cache, Recovers
 from chaos.machine import Machine
+from chaos.overload import AMPLE_S
 from chaos.places import Places
 from chaos.probes import ProbedLeadership
-from chaos.properties import Command, Property, judge_all, keys_of
+from chaos.properties import OF_COPIES, Command, Property, judge_all, keys_of
 from chaos.reach import Reach
-from chaos.safety import OneLeader
+from chaos.registry import KILLING, Registry
+from chaos.safety import NoLostUpdate, OneLeader
 from chaos.scenario import LEASE_MAX_S, ProgramSpec
-from chaos.service_summary import summarize
+from chaos.schedule import Fault
+from chaos.service_summary import store_state, summarize
+from chaos.take_over import DISABLING
 from chaos.target import Target
+from chaos.traffic import Traffic
 from chaos.witness import Witness
 
 CATCH_UP_S = 2.0  # before a compaction, and before a run stops early
 RESTART_AFTER_S = 0.5
 EXPIRY_SHOWS_S = 2.0  # after its TTL, the loss of a lease has had its effect
+REQUEST_WITHIN_S = 12.0  # for a request of a work loop, which has recurred in a shorter calm round
+OTHERS_WITHIN_S = 5.0  # after a lease, for a write of another copy while one is paused at a request
+CALM_S = (3.0, 10.0)  # the shortest and the longest calm round
+LOOK_SHARE_MAX = 0.1  # of the time, for conditions that read the whole record
 
 
 class Service:
@@ -50,12 +59,17 @@ class Service:
         self._properties = properties
         self._voters = voters
         self._clock = clock
+        self._target = target
+        self._began_at = time.time()
+        self._healed_s = 0.0  # the last time
+        self._has_grace = False  # the last calm has not begun, because the service may still take its time to return
+        self._store: dict[str, Any] | None = None  # its state at the first violation
         self._calms: list[Interval] = [(0.0, 0.0)]  # the first one begins when the service is up, and the others after a heal
         relay = target.faults if programs and target.faults is not None and target.faults.why_not("cut_program") is None else None
         with contextlib.ExitStack() as stack:
             self._witness = stack.enter_context(Witness(self._addresses, filter(None, map(keys_of, properties)), clock))
             self._began_s = clock()
-            places = stack.enter_context(contextlib.closing(Places(programs, target.environment, target.directory, relay)))
+            self._places = places = stack.enter_context(contextlib.closing(Places(programs, target.environment, target.directory, relay)))
             self._filled = {word: places.filled(word) for wanted in properties if isinstance(wanted, Command) for word in wanted.run}
             self.copies = [
                 stack.enter_context(contextlib.closing(Machine(name, spec, places, target.environment, target.directory, clock)))
@@ -64,10 +78,13 @@ class Service:
             ]
             self._readiness = readiness.Readiness(self.copies, places, clock, wait)
             self.reach = Reach(relay, self.copies, self._has_written)
+            self.traffic = Traffic(relay, {copy.name: copy.spec.name for copy in self.copies}, list(filter(None, map(keys_of, properties))))
             for copy in self.copies:
                 copy.start()
             self._leaderships = [
-                stack.enter_context(Leadership(wanted, self._witness, self._addresses, self.copies)) for wanted in properties if isinstance(wanted, OneLeader)
+                stack.enter_context(Leadership(wanted, self._witness, self._addresses, self.copies, self._writer_of))
+                for wanted in properties
+                if isinstance(wanted, OneLeader)
             ]
             self._probed = {
                 wanted.program: stack.enter_context(ProbedLeadership(wanted, self.copies, places, clock))
@@ -79,9 +96,28 @@ class Service:
 
     def look_after(self, down: set[str]) -> None:
         """Records exits, and restarts the copies that are to be restarted. `down` are those that a fault keeps down."""
+        self.traffic.collect()
         for copy in self.copies:
-            if copy.has_exited_for(RESTART_AFTER_S) and copy.spec.restart and copy.name not in down:
+            if copy.has_exited_for(RESTART_AFTER_S) and (copy.spec.restart or copy.is_hit_at_start) and copy.name not in down:
+                copy.is_hit_at_start = False
                 copy.start()
+
+    def shared_resource(self, directory: str) -> str:
+        """Returns what the programs use that their twins on another cluster would use too, or "". `directory` is that of the scenario."""
+        own = ",".join([*self._addresses, *self._target.endpoints, self._target.zookeeper])
+        ports = {*map(int, re.findall(r":(\d+)(?=,|$)", own)), *self._places.ports()}
+        return sharing.shared_resource(self.copies, self._target.directory, ports, self._began_at, directory)
+
+    def rivals_of(self, names: Sequence[str]) -> list[str]:
+        """Returns the other copies of these copies' programs, if another one of them leads through the store."""
+        programs = {copy.spec.name for copy in self.copies if copy.name in names}
+        rivals = [copy.name for copy in self.copies if copy.spec.name in programs and copy.name not in names]
+        return rivals if self.aim.known_leader() in rivals and self.reach.uses_store() else []
+
+    def _writer_of(self, revision: int) -> str | None:
+        if self.traffic.writer_of(revision) is None:
+            self.traffic.collect()
+        return self.traffic.writer_of(revision)
 
     def recorded_revision(self) -> int | None:
         """Returns the revision up to which the store can be compacted without a gap in the record, or None if any will do."""
@@ -89,8 +125,8 @@ class Service:
 
     # ---- The course of a run. ----
 
-    def wait_until_up(self, say: Callable[[str], None]) -> None:
-        """Blocks until faults can begin. Raises Refused if a program does not meet its `ready` condition."""
+    def wait_until_up(self, say: Callable[[str], None]) -> bool:
+        """Blocks until faults can begin, and returns true if the service is up. Raises Refused if a program does not meet its `ready` condition."""
         if self.copies:
             say("waiting until the service is up")
         if missing := self._readiness.wait_for_start(lambda: next(filter(None, map(self._missing, self._properties)), "")):
@@ -98,40 +134,126 @@ class Service:
         self._calms[0] = self._clock(), math.inf
         if self.copies and (lease_s := self.aim.lease_s()):  # read now, because a service that dies has no lease later
             say(f"faults and recoveries wait for leases of {lease_s:g} s, which makes the run longer; `lease-max` in a scenario limits that")
+        return not missing
+
+    def calm_round(self) -> Callable[[], bool]:
+        """Returns a function that says whether the programs have had time to repeat their requests, including the renewals of their leases."""
+        up_s = self._calms[0][0]
+        least_s = min(max(CALM_S[0], self.aim.lease_s() * 2 / 3 + 1), CALM_S[1])
+
+        def is_over() -> bool:
+            took_s = self._clock() - up_s
+            return took_s >= CALM_S[1] or (took_s >= least_s and all(step.recurs for step in self.traffic.steps() if step.is_watched and step.changed))
+
+        return is_over
+
+    def expiry_s(self) -> float:
+        """Returns how long after a heal the loss of a lease can show."""
+        lease_s = self.aim.lease_s()
+        return lease_s + EXPIRY_SHOWS_S if lease_s else 0.0
+
+    def request_within_s(self, after_restart: bool) -> float:
+        """Returns how long a fault waits for its request. After a restart, the leases of the previous processes have to expire first."""
+        return self.expiry_s() + 2 * self._readiness.startup_s + CALM_S[0] if after_restart else REQUEST_WITHIN_S
+
+    def outlived(self, fault: Fault, hit: set[str], down: set[str], is_outage: bool) -> Callable[[], bool] | None:
+        """To be called just before a fault with `past_lease` begins. Returns a function that says whether the fault has lasted long enough for
+        the properties to judge it, or None if there is nothing to wait for."""
+        began_s = self._clock()
+        needs_successor = fault.kind in DISABLING and self.reach.uses_store()
+        successor_s = self._within_s() + self._readiness.startup_s if needs_successor else None
+        conditions = list(filter(None, [self.aim.lease_outlived(hit, down, is_outage, successor_s)]))
+        for wanted in self._properties:
+            if isinstance(wanted, Registry) and fault.kind in KILLING:
+                conditions.append(self._vanished(wanted, hit))
+            if isinstance(wanted, (OneLeader, NoLostUpdate)) and fault.request and len(self.copies) > 1:
+                conditions.append(self._written(wanted.key, began_s + IN_FLIGHT_S, began_s + self.aim.lease_s() + OTHERS_WITHIN_S))
+        return (lambda: all(condition() for condition in conditions)) if conditions else None
+
+    def _vanished(self, wanted: Registry, hit: set[str]) -> Callable[[], bool]:
+        deadline_s = self._clock() + wanted.vanish_s(self.aim.lease_s()) + AMPLE_S
+        return self._seldom(lambda: self._clock() > deadline_s or hit.isdisjoint(wanted.registered(self._present())))
+
+    def _written(self, key: str, since_s: float, deadline_s: float) -> Callable[[], bool]:
+        return lambda: self._clock() > deadline_s or any(write.at_s > since_s for write in self._witness.latest(key, 1))
+
+    def _seldom(self, condition: Callable[[], bool]) -> Callable[[], bool]:
+        """Returns a costly condition as one that is false between its evaluations."""
+        next_s = 0.0
+
+        def is_met() -> bool:
+            nonlocal next_s
+            if (began_s := self._clock()) < next_s:
+                return False
+            result = condition()
+            next_s = began_s + (0.0 if result else max(0.2, (self._clock() - began_s) / LOOK_SHARE_MAX))
+            return result
+
+        return is_met
 
     def broken(self) -> None:
-        """Ends the time without faults."""
-        self._calms[-1] = self._calms[-1][0], self._clock()
+        """Ends the time without faults, unless it has ended already."""
+        from_s, to_s = self._calms[-1]
+        self._calms[-1] = min(from_s, self._clock()), min(to_s, self._clock())
+        for copy in self.copies:
+            copy.is_hit_at_start &= not copy.is_running()
 
-    def healed(self) -> None:
-        """Blocks until restarted copies are up, and then begins a time without faults."""
+    def healed(self, grace_s: float = 0.0) -> None:
+        """Blocks until restarted copies are up, and then begins a time without faults. With `grace_s` it begins only when `settling` finds
+        the service back, or after that time."""
         self._readiness.wait_for_restarts()
-        self._calms.append((self._clock(), math.inf))
+        self._healed_s, self._has_grace = self._clock(), grace_s > 0
+        self._calms.append((self._healed_s + grace_s, math.inf))
 
     def settling(self, extends: Callable[[float, float], bool] = lambda _since_s, _now_s: False) -> Callable[[], bool]:
         """Returns a function that says whether the last heal can be judged. Damage can show as late as one lease TTL after a heal, so
         the service must work after that time, or else miss its time limit. `extends` can put off that limit."""
         if len(self._calms) < 2 or not (self.copies or self._properties):
             return lambda: True
-        healed_s, lease_s = self._calms[-1][0], self.aim.lease_s()
-        expired_s = healed_s + (lease_s + EXPIRY_SHOWS_S if lease_s else 0.0)
+        expired_s = self._healed_s + self.expiry_s()
         since_s = max(expired_s, self._clock())
 
         def is_settled(wanted: Property) -> bool:
-            from_s = since_s
-            if isinstance(wanted, Recovers):
-                works = any(
-                    write.value is not None and write.at_s >= from_s and wanted.proves_recovery(write.at_s, healed_s)
-                    for write in self._witness.latest(wanted.key, 2)
-                )
-            elif isinstance(wanted, LeaderProbe):
-                from_s = max(since_s, expired_s + wanted.proof_s)
-                works = self._probed[wanted.program].has_leader_since(from_s)
-            else:
+            calm_s = self._calms[-1][0]
+            from_s = max(since_s, calm_s, expired_s + wanted.proof_s if isinstance(wanted, LeaderProbe) else 0.0)
+            if not isinstance(wanted, (Recovers, LeaderProbe, *OF_COPIES)):
                 return self._clock() >= expired_s + wanted.within
-            return works or (self._clock() > from_s + wanted.within + self._readiness.startup_s and not extends(from_s, self._clock()))
+            if self._works(wanted, from_s):
+                return not isinstance(wanted, OF_COPIES) or self._clock() >= calm_s + wanted.within
+            return self._clock() > from_s + wanted.within + self._readiness.startup_s and not extends(from_s, self._clock())
 
-        return lambda: self._clock() >= expired_s and all(map(is_settled, self._properties))
+        def is_over() -> bool:
+            if self._has_grace and self._clock() < self._calms[-1][0]:
+                if not all(self._works(wanted, since_s) for wanted in self._properties):
+                    return False
+                self._end_grace()
+            return all(map(is_settled, self._properties))
+
+        is_over_now = self._seldom(is_over)
+        return lambda: self._clock() >= expired_s and is_over_now()
+
+    def _works(self, wanted: Property, since_s: float) -> bool:
+        """Returns true if the service has shown since then that it works, or if the property has no time limit."""
+        if isinstance(wanted, Recovers):
+            writes = self._witness.latest(wanted.key, 2)
+            return any(write.value is not None and write.at_s >= since_s and wanted.proves_recovery(write.at_s, self._proof_from_s()) for write in writes)
+        if isinstance(wanted, LeaderProbe):
+            return self._probed[wanted.program].has_leader_since(since_s)
+        return not isinstance(wanted, OF_COPIES) or wanted.holds(self._present(), since_s)
+
+    def _proof_from_s(self) -> float:
+        return self._healed_s if self._has_grace and self._clock() < self._calms[-1][0] else self._calms[-1][0]
+
+    def _end_grace(self) -> None:
+        """Begins the calm at the heal if the service has needed no grace, and otherwise now."""
+        self._has_grace = False
+        self._calms[-1] = self._healed_s, math.inf
+        limited = [wanted for wanted in self._properties if isinstance(wanted, (Recovers, LeaderProbe, *OF_COPIES))]
+        if any(verdict["verdict"] == "FAIL" for verdict in judge_all(limited, self._present())):
+            self._calms[-1] = self._clock(), math.inf
+
+    def _within_s(self) -> float:
+        return max((wanted.within for wanted in self._properties), default=0.0)
 
     def _has_written(self, keys: Keys | None = None) -> bool:
         return any(last.at_s > self._began_s for key, (last,) in self._witness.writes(last=1).items() if keys is None or key in keys)
@@ -150,6 +272,8 @@ class Service:
                 ),
                 "",
             )
+        if isinstance(wanted, Registry) and (present := self._present()) and None not in (registered := wanted.registered(present)):
+            return next((f"{copy} has no key below {wanted.prefix}" for copy in present.copies_of(wanted.program) if copy not in registered), "")
         keys = keys_of(wanted)
         return "" if keys is None or self._has_written(keys) else f"{keys.text} has not been written"
 
@@ -158,8 +282,7 @@ class Service:
     def record(self, faults: Sequence[Mapping[str, Any]]) -> Evidence:
         """Waits until all present writes are recorded, and returns the record."""
         end_s = self._clock()
-        evidence = self._evidence(faults, self._catch_up(HANG_LIMIT_S), end_s)
-        return dataclasses.replace(evidence, unanswered=self.reach.unanswered(evidence.writes))
+        return self._evidence(faults, self._catch_up(HANG_LIMIT_S), end_s)
 
     def judge(self, faults: Sequence[Mapping[str, Any]]) -> list[dict[str, Any]]:
         """Returns the verdicts as the result has them."""
@@ -167,7 +290,9 @@ class Service:
             return []
         self.evidence = self.record(faults)
         found = judge_all(self._properties, self.evidence) + self._judge_programs(self.evidence, self.aim.lease_s(), True)
-        self.summary = summarize(self._properties, self.evidence, found)
+        if any(verdict["verdict"] == "FAIL" for verdict in found):
+            self._save_store()
+        self.summary = summarize(self._properties, self.evidence, found) | {"store": self._store}
         return found
 
     def violation(self, faults: Sequence[Mapping[str, Any]], fails: Callable[[dict[str, Any]], bool]) -> str | None:
@@ -182,7 +307,16 @@ class Service:
         if first(self._witness.complete(), 0.0) is None:
             return None
         # The record may only be behind the store. Asking the store can block, so it is done only now.
-        return first(self._catch_up(CATCH_UP_S), self.aim.lease_s())
+        if (name := first(self._catch_up(CATCH_UP_S), self.aim.lease_s())) is not None:
+            self._save_store()
+        return name
+
+    def _save_store(self) -> None:
+        self._store = self._store or store_state(self._addresses, self._clock(), self._writer_of)
+
+    def _present(self) -> Evidence:
+        """Returns the record so far, without the faults. It may be behind the store."""
+        return self._evidence((), self._witness.complete(), self._clock())
 
     def _judge_programs(self, evidence: Evidence, lease_s: float, is_final: bool) -> list[dict[str, Any]]:
         exits = crashes.judge_exits(evidence, {copy.name for copy in self.copies if copy.spec.restart}, lease_s, is_final)
@@ -193,9 +327,12 @@ class Service:
 
     def _evidence(self, faults: Sequence[Mapping[str, Any]], recorded: Sequence[Keys], end_s: float) -> Evidence:
         lives = {copy.name: copy.lives for copy in self.copies}
-        lead_in, *calms = [(from_s, min(to_s, end_s)) for from_s, to_s in self._calms]
+        lead_in, *calms = [(min(from_s, end_s), min(to_s, end_s)) for from_s, to_s in self._calms]
+        writes = self._witness.writes()
+        self.traffic.collect()
+        writers = {write.revision: copy for of_key in writes.values() for write in of_key if (copy := self.traffic.writer_of(write.revision))}
         return Evidence(
-            self._witness.writes(),
+            writes,
             {copy.name: copy.lines for copy in self.copies},
             calms,
             self._environment,
@@ -205,9 +342,14 @@ class Service:
             lives,
             {one.wanted.key: dict(one.owners) for one in self._leaderships},
             [copy.name for copy in self.copies if copy.is_truncated],
+            unanswered=sorted(filter(self.traffic.is_unanswered, writers)),
             lead_in=lead_in,
             startup_s=self._readiness.startup_s,
             voters=self._voters,
             answers={copy: list(answers) for probed in self._probed.values() for copy, answers in probed.answers.items()},
             filled=self._filled,
+            writers=writers,
+            lease_s=self.aim.longest_seen_s,
+            within_s=self._within_s(),
+            end_s=end_s,
         )

@@ -1,71 +1,164 @@
-"""The rounds of faults that put a user's service to the test. Random faults alone rarely outlast a lease or hit the leader."""
+"""The rounds of faults that put a user's service to the test. Random faults alone rarely outlast a lease, or hit a leader or a request."""
 
 import dataclasses
 from typing import Collection, Sequence
 
 from chaos.dice import Dice
-from chaos.kinds import KINDS, LEADER, LEADING_COPY, STANDBY_COPIES, USED_MEMBER
+from chaos.kinds import KINDS, LEADER, LEADING_COPY, OTHER_COPIES, STANDBY_COPIES, USED_MEMBER, listed
 from chaos.leader_probe import PARENT, LeaderProbe
-from chaos.liveness import Agrees, Cache
-from chaos.properties import ELECTIONS
-from chaos.safety import AtMostOnce
+from chaos.liveness import Cache
+from chaos.properties import ELECTIONS, OF_COPIES
+from chaos.registry import Registry
 from chaos.scenario import Scenario
-from chaos.schedule import Fault
+from chaos.schedule import SHORTEST_S, Fault
+from chaos.traffic import Step
 
 FOR_S = 1.5  # for a fault that outlasts a lease: how long it goes on after that
 FAIL_OVER_S = 5.0  # how long a writer may need to leave a partitioned member
+LONG_OUTAGE_S = 45.0
+# A client that doubles its delay returns up to one outage late, and gRPC's usual keepalives need 40 s to find a dead connection.
+SLOW_RETURN_S = 75.0
+BLACKHOLE_S = 2.0  # the relay waits this long for a connection
+STEPS_MAX = 12
+LOSING = "lose-program-answers"
 
 
-def service_rounds(seed: int, scenario: Scenario, kinds: Collection[str], members: Sequence[str]) -> list[list[Fault]]:
-    """Returns the rounds that can be made of these kinds, the most important first. Times are relative to the start of a round."""
+@dataclasses.dataclass(frozen=True)
+class Round:
+    """Faults whose times are relative to the start of the round. The calm round has none."""
+
+    name: str
+    faults: Sequence[Fault] = ()
+    is_last: bool = False  # it can leave copies waiting for minutes, so no ordinary round follows on its cluster
+    is_random: bool = False
+    step: Step | None = None  # the request at which it injects
+
+    @property
+    def length_s(self) -> float:
+        return max((fault.end_s for fault in self.faults), default=0.0)
+
+
+CALM = Round("learn the requests")
+
+
+def _round(name: str, *faults: Fault, is_last: bool = False, step: Step | None = None) -> Round:
+    return Round(name, [dataclasses.replace(fault, settle=True) for fault in faults], is_last, step=step)
+
+
+def _possible(rounds: Sequence[Round], kinds: Collection[str]) -> list[Round]:
+    return [one for one in rounds if all(fault.kind in kinds and fault.members for fault in one.faults)]
+
+
+def _with_fail_over(first: Round, role: str, scenario: Scenario, kinds: Collection[str]) -> Round:
+    """Returns the round, followed by a pause of the role's copies if the service has an election. A fault that leaves a copy unable to
+    take over shows no damage until that copy is needed."""
+    if "pause-program" not in kinds or not any(isinstance(wanted, ELECTIONS) for wanted in scenario.properties):
+        return first
+    pause = Fault("pause-program", first.length_s + SHORTEST_S, SHORTEST_S, (role,), past_lease=True, settle=True)
+    return dataclasses.replace(first, faults=[*first.faults, pause])
+
+
+def _all_for(kind: str, scenario: Scenario) -> tuple[str, ...]:
+    return tuple(KINDS[kind].targets(scenario.programs))
+
+
+def _half(dice: Dice, scenario: Scenario) -> tuple[str, ...]:
+    """The other copies keep writing, so that the ones that are hit have something to miss."""
+    readers = {wanted.program for wanted in scenario.properties if isinstance(wanted, OF_COPIES)}
+    programs = [program for program in scenario.programs if program.faults and (not readers or program.name in readers)]
+    return tuple(name for program in programs for name in sorted(dice.some(program.names(), (program.copies + 1) // 2)))
+
+
+def service_rounds(seed: int, scenario: Scenario, kinds: Collection[str], members: Sequence[str]) -> list[Round]:
+    """Returns the rounds that need no knowledge of the requests and can be made of these kinds, the most important first."""
     dice = Dice(seed)
-    programs = [program for program in scenario.programs if program.faults]
-    readers = {wanted.program for wanted in scenario.properties if isinstance(wanted, (Agrees, Cache))}
     leaders = sum(isinstance(wanted, ELECTIONS) for wanted in scenario.properties)
+    has_registry = any(isinstance(wanted, Registry) for wanted in scenario.properties)
     overlap_s = max((wanted.proof_s for wanted in scenario.properties if isinstance(wanted, LeaderProbe)), default=0.0)
     minority_s = max((wanted.within for wanted in scenario.properties if getattr(wanted, "minority", False)), default=0.0)
 
-    def half() -> tuple[str, ...]:
-        """The other copies keep writing, so that the ones that are hit have something to miss."""
-        return tuple(
-            name for program in programs if not readers or program.name in readers for name in sorted(dice.some(program.names(), (program.copies + 1) // 2))
-        )
+    def depose(verb: str, kind: str, for_s: float = FOR_S) -> list[Round]:
+        targets = [(LEADING_COPY,)] * leaders + ([_half(dice, scenario)] if has_registry or not leaders else [])
+        return [
+            _round(f"{verb} {'the leading copy' if hit == (LEADING_COPY,) else listed(hit)}", Fault(kind, 0, for_s, hit, past_lease=True)) for hit in targets
+        ]
 
-    def depose(kind: str, for_s: float = FOR_S) -> list[list[Fault]]:
-        return [[Fault(kind, 0, for_s, (LEADING_COPY,) if leaders else half(), past_lease=True)] for _ in range(max(1, leaders))] if programs else []
-
-    def all_for(kind: str) -> tuple[str, ...]:
-        return tuple(KINDS[kind].targets(scenario.programs))
+    def then(role: str, *rounds: Round) -> list[Round]:
+        return [_with_fail_over(one, role, scenario, kinds) for one in rounds]
 
     silencing = "cut-program" if "cut-program" in kinds else "pause-program"
-    standbys = [[Fault(silencing, 0, FOR_S, (STANDBY_COPIES,), past_lease=True)]] * leaders if len(all_for(silencing)) > 1 else []
+    standbys = [_round("let the leases of the standbys expire", Fault(silencing, 0, FOR_S, (STANDBY_COPIES,), past_lease=True))] * leaders
+    has_standbys = leaders and len(_all_for(silencing, scenario)) > 1
     leases = [
-        *depose("pause-program"),
-        *standbys,
-        *depose(silencing, FOR_S + overlap_s),
-        [Fault("kill", 0, FOR_S, tuple(members), past_lease=True)],
-        *depose("kill-program"),
-        *depose("partition-program", FOR_S + overlap_s),
-        *depose(PARENT, FOR_S + overlap_s),
-        [Fault("partition", 0, FOR_S, (USED_MEMBER,), past_lease=True)],
+        *(depose("pause", "pause-program") if leaders else []),
+        *then(LEADING_COPY, *(standbys if has_standbys else [])),
+        *then(OTHER_COPIES, *depose("silence", silencing, FOR_S + overlap_s)),
+        *then(LEADING_COPY, _round("stop the store for longer than a lease", Fault("kill", 0, FOR_S, tuple(members), past_lease=True))),
+        *depose("kill", "kill-program"),
+        *depose("partition", "partition-program", FOR_S + overlap_s),
+        *depose("kill the first process of", PARENT, FOR_S + overlap_s),
+        *(_round(f"{kind} a member that is in use", Fault(kind, 0, FOR_S, (USED_MEMBER,), past_lease=True)) for kind in ("partition", "pause")),
     ]
+    has_readers = any(isinstance(wanted, OF_COPIES) for wanted in scenario.properties)
+    away = Fault("disconnect-program", 0, FOR_S + 1, (STANDBY_COPIES,) if has_standbys and not has_readers else _half(dice, scenario))
     connections = [
-        [Fault("disconnect-program", 0, FOR_S, half())],
-        [Fault("disconnect-program", 0, FOR_S + 1, half()), Fault("compact", FOR_S, 0.5, (LEADER,))],
-        [Fault("lose-program-answers", 0, FOR_S, all_for("lose-program-answers"))],
+        _round("disconnect copies", Fault("disconnect-program", 0, FOR_S, _half(dice, scenario))),
+        *then(LEADING_COPY, _round("compact while copies are disconnected", away, Fault("compact", FOR_S, 0.5, (LEADER,)))),
     ]
     # A client can use several members at once, for example one for its watch and one for its lease.
-    minorities = [[Fault("partition", 0, minority_s + FAIL_OVER_S, (member,))] for member in members if minority_s]
+    minorities = [
+        _round(f"{kind} {member}", Fault(kind, 0, minority_s + FAIL_OVER_S, (member,))) for kind in ("partition", "pause") for member in members if minority_s
+    ]
     machines = [
-        [Fault(kind.name, 0, FOR_S, all_for(kind.name) if kind.name == "power-loss-program" else tuple(dice.some(all_for(kind.name), 1)), kind.amounts[-1])]
+        _round(kind.name, Fault(kind.name, 0, FOR_S, copies if kind.name == "power-loss-program" else tuple(dice.some(copies, 1)), kind.amounts[-1]))
         for kind in KINDS.values()
-        if kind.needs_preload and all_for(kind.name)
+        if kind.needs_preload and (copies := _all_for(kind.name, scenario))
     ]
-    # A short run must still have the rounds without which a property cannot pass.
-    needs_connections = not leaders or any(isinstance(wanted, (AtMostOnce, Cache)) for wanted in scenario.properties)
+    silenced = (LEADING_COPY,) if leaders and not has_readers else _half(dice, scenario)
+    lasts = [
+        _round(f"stop the store for {LONG_OUTAGE_S:g} s", Fault("kill", 0, LONG_OUTAGE_S, tuple(members), grace_s=SLOW_RETURN_S), is_last=True),
+        _round("let connections die silently", Fault("blackhole-program", 0, BLACKHOLE_S, silenced, grace_s=SLOW_RETURN_S), is_last=True),
+    ]
+    needs_connections = not leaders or any(isinstance(wanted, Cache) for wanted in scenario.properties)
     rounds = [*leases[:leaders], *connections, *minorities, *leases[leaders:]] if needs_connections else [*leases, *minorities, *connections]
-    return [
-        [dataclasses.replace(fault, settle=True) for fault in faults]
-        for faults in (*rounds, *machines)
-        if scenario.programs and all(fault.kind in kinds and fault.members for fault in faults)
-    ]
+    return _possible([*rounds, *machines, *lasts], kinds) if scenario.programs else []
+
+
+def blind_rounds(seed: int, scenario: Scenario, kinds: Collection[str]) -> list[Round]:
+    """Returns the rounds that stand in for those of `request_rounds` if no request is known."""
+    rounds = [_round("lose all answers", Fault(LOSING, 0, FOR_S, _all_for(LOSING, scenario)))]
+    if not any(isinstance(wanted, ELECTIONS) for wanted in scenario.properties):
+        rounds.insert(0, _round("pause copies", Fault("pause-program", 0, FOR_S, _half(Dice(seed), scenario), past_lease=True)))
+    return _possible(rounds, kinds)
+
+
+def chosen_steps(steps: Sequence[Step], scenario: Scenario) -> tuple[list[Step], list[Step]]:
+    """Returns the requests to inject at, the most important first, and those that exceed the limit."""
+    targets = {program.name for program in scenario.programs if program.faults}
+    ranked = sorted((step for step in steps if step.program in targets), key=lambda step: (not step.is_watched, not step.changed, not step.recurs))
+    return ranked[:STEPS_MAX], ranked[STEPS_MAX:]
+
+
+def request_rounds(steps: Sequence[Step], scenario: Scenario, kinds: Collection[str]) -> list[Round]:
+    """Returns the rounds for each request. It leaves out the faults that equal another one for the store: a pause before a read is a pause
+    after the previous request, and a kill after a read is one after the previous write."""
+    copies = {program.name: tuple(program.names()) for program in scenario.programs}
+    rounds = []
+    for step in steps:
+        name = f"{step.pattern} of {step.program}" + ("" if step.recurs else " after a restart")
+        after = Fault("", 0, SHORTEST_S, copies[step.program], after=step.pattern, changed=step.changed, restart=not step.recurs)
+        pause = dataclasses.replace(after, kind="pause-program", past_lease=True)
+        faults = {}
+        if step.changed and (step.recurs or step.is_watched):
+            faults["pause before"] = dataclasses.replace(pause, before=step.pattern, after="", changed=False)
+        faults["lose the answer to"] = dataclasses.replace(after, kind=LOSING)
+        if " " in step.pattern or step.pattern == "LeaseGrant":  # the answer is about a key or a lease, and can become stale
+            faults["pause after"] = pause
+        if step.changed:
+            faults["kill after"] = dataclasses.replace(after, kind="kill-program")
+        for verb, fault in faults.items():
+            # A new process has no damage, and the rounds for the leader cover a pause in its work.
+            is_covered = fault.kind == "kill-program" or (fault.past_lease and step.is_watched)
+            first = _round(f"{verb} {name}", fault, step=step)
+            rounds.append(first if is_covered else _with_fail_over(first, OTHER_COPIES, scenario, kinds))
+    return _possible(rounds, kinds)

@@ -2,15 +2,20 @@
 
 import bisect
 import collections
-from typing import Any, Sequence
+import contextlib
+from typing import Any, Callable, Sequence
 
 from chaos.evidence import Evidence, Keys, shortened
 from chaos.leader_probe import LeaderProbe
 from chaos.properties import ELECTIONS, Property, keys_of
 from chaos.safety import OneLeader, numbered
+from chaos.store import NoAnswer, ask_any, decoded, prefix_range
 
 LINES_AROUND = 400  # before a violation and after it, and at the end of the run; for all copies together
 LINES_MIN = 5  # of each copy
+KEYS_MAX = 100  # in the state of the store; likewise for leases
+KEYS_READ_MAX = 10_000
+STATE_WITHIN_S = 3.0
 
 
 def _terms(wanted: OneLeader | LeaderProbe, evidence: Evidence) -> list[dict[str, Any]]:
@@ -20,10 +25,9 @@ def _terms(wanted: OneLeader | LeaderProbe, evidence: Evidence) -> list[dict[str
             for from_s, to_s, copy in wanted.terms(evidence)
         ]
     terms: dict[int, dict[str, Any]] = {}
+    leaders = wanted.leaders(evidence)
     for write, token in numbered(wanted.token, evidence.writes.get(wanted.key, ())):
-        term = terms.setdefault(
-            token, {"key": wanted.key, "copy": evidence.leaders.get(wanted.key, {}).get(token), "token": token, "from_s": round(write.at_s, 3), "writes": 0}
-        )
+        term = terms.setdefault(token, {"key": wanted.key, "copy": leaders.get(token), "token": token, "from_s": round(write.at_s, 3), "writes": 0})
         term |= {"to_s": round(write.at_s, 3), "writes": term["writes"] + 1}
     return list(terms.values())
 
@@ -42,6 +46,33 @@ def _output(evidence: Evidence, violations_s: Sequence[float]) -> list[dict[str,
             chosen = {index for middle in middles for index in range(max(0, middle - count), min(len(lines), middle + count))}
             found += [(lines[index][0], index, copy, stream, lines[index][1]) for index in chosen]
     return [{"at_s": round(at_s, 3), "copy": copy, "stream": stream, "text": shortened(text, 500)} for at_s, _, copy, stream, text in sorted(found)]
+
+
+def store_state(addresses: Sequence[str], at_s: float, writer_of: Callable[[int], str | None]) -> dict[str, Any] | None:
+    """Returns the store's present keys and leases, or None if no member answers. Keys with a lease come first, and then the latest ones."""
+    with contextlib.suppress(NoAnswer):
+        found = ask_any(addresses, "kv/range", STATE_WITHIN_S, keys_only=True, limit=KEYS_READ_MAX, **prefix_range(""))
+        keys = []
+        for pair in sorted(found.get("kvs", ()), key=lambda pair: ("lease" not in pair, -int(pair["mod_revision"])))[:KEYS_MAX]:
+            (whole,) = ask_any(addresses, "kv/range", 0, key=pair["key"], revision=found["header"]["revision"])["kvs"]
+            keys.append(
+                {
+                    "key": shortened(decoded(pair["key"])),
+                    "value": shortened(decoded(whole.get("value", ""))),
+                    "lease": f"{int(whole['lease']):x}" if "lease" in whole else "",
+                    "created": int(whole["create_revision"]),
+                    "modified": int(whole["mod_revision"]),
+                    "writer": writer_of(int(whole["mod_revision"])),
+                }
+            )
+        leases = [ask_any(addresses, "lease/timetolive", 0, ID=lease["ID"]) for lease in ask_any(addresses, "lease/leases", 0).get("leases", ())[:KEYS_MAX]]
+        return {
+            "at_s": round(at_s, 3),
+            "count": int(found.get("count", 0)),
+            "keys": sorted(keys, key=lambda key: str(key["key"])),
+            "leases": [{"id": f"{int(one['ID']):x}", "ttl_s": int(one.get("grantedTTL", 0)), "left_s": max(0, int(one.get("TTL", 0)))} for one in leases],
+        }
+    return None
 
 
 def summarize(properties: Sequence[Property], evidence: Evidence, verdicts: Sequence[dict[str, Any]]) -> dict[str, Any]:

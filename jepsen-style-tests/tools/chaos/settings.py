@@ -12,26 +12,28 @@ import random
 import shlex
 import shutil
 import sys
-from typing import Any
+from typing import Any, Callable
 
 from cluster import Binary, Cluster
 from cluster.production import check_options
 from cluster.programs import find_beside
 
+from chaos.campaign import Campaign
 from chaos.catalogue import PYTHON, path_of
 from chaos.load import ZOOKEEPER, workloads_of
-from chaos.kinds import KINDS, LEADING_COPY, STANDBY_COPIES, Kind
-from chaos.properties import ELECTIONS
+from chaos.kinds import KINDS, LEADING_COPY, OTHER_COPIES, STANDBY_COPIES, Kind
+from chaos.properties import ELECTIONS, Command
 from chaos.run import Plan, rest_after_heal_s
 from chaos.scenario import ZOOKEEPER_VARIABLE, ProgramSpec, Scenario, load
 from chaos.schedule import LEAD_IN_S, SHORTEST_S, Fault, Schedule, draw, random_rounds_s
 from chaos.security import Security, command_words, switch
 from chaos.server_flags import server_flags
-from chaos.service_rounds import service_rounds
+from chaos.service_rounds import blind_rounds, service_rounds
 from chaos.target import Refused
 from chaos.times import seconds_of, text_of
 
 MEMBERS_MAX = 9
+JOBS_MAX = 64
 DEFAULT_S = 60
 DEFAULT_KINDS = "default"
 
@@ -80,7 +82,9 @@ class Settings:
         self.recovery_max_s = seconds_of(self._get("recovery-max", "2s"))
         self.rate = int(self._get("rate", 1000))
         self.security = Security.of(self._get, self.server is not None, bool(self.program_names))
-        self.fail_fast = switch(self._get, "fail-fast")
+        self.fail_fast = switch(self._get, "fail-fast", bool(self.program_names))
+        self.is_hasty = switch(self._get, "fail-fast")  # asking for it also skips the reduction and the remaining runs
+        self.jobs = self._jobs()
         self.zookeeper = self._wants_zookeeper()
         self.flags = server_flags(self._get("flags", []))
         for binary in filter(None, (self.server, self.upgrade_to)) if self.security.production else ():
@@ -102,6 +106,17 @@ class Settings:
         given = getattr(self._arguments, name.replace("-", "_"), None)
         return given if given is not None else self.scenario.settings.get(name, default) if self.scenario is not None else default
 
+    def _jobs(self) -> int | None:
+        """Returns the largest number of clusters at a time, or None if that depends on the service."""
+        jobs = self._get("jobs", None)
+        if jobs is not None and (not isinstance(jobs, int) or isinstance(jobs, bool) or not 1 <= jobs <= JOBS_MAX):
+            raise Refused(f"--jobs {jobs} (expected 1 to {JOBS_MAX})")
+        if self.server is None and (jobs or 1) > 1:
+            raise Refused("cannot use --jobs with --endpoints: there is only that cluster")
+        # A command may expect all faults in one history, or read what the programs have left behind.
+        has_command = self.scenario is not None and any(isinstance(wanted, Command) for wanted in self.scenario.properties)
+        return 1 if self.server is None or (jobs is None and has_command) else jobs
+
     def _wants_zookeeper(self) -> bool:
         """Returns true if the members must serve the ZooKeeper clients of the user's programs. That is not the default, because the tree
         changes the store for etcd's clients too."""
@@ -114,6 +129,7 @@ class Settings:
         return wanted
 
     def with_seed(self, seed: int) -> "Settings":
+        _ = self.has_schedule or self.kinds  # so that the kinds that are left out are reported once
         other = copy.copy(self)
         other.seed = seed
         return other
@@ -130,7 +146,23 @@ class Settings:
         return seconds_of(self._get("time", max(DEFAULT_S, math.ceil(rounds_s + random_s))))
 
     def _service_rounds(self) -> list[list[Fault]]:
-        return service_rounds(self.seed, self.scenario, self.kinds, self.member_names) if self.scenario is not None else []
+        """Returns the rounds for a fixed schedule, which cannot aim at requests."""
+        if self.scenario is None or not self.scenario.programs:
+            return []
+        rounds = service_rounds(self.seed, self.scenario, self.kinds, self.member_names)
+        rounds[1:1] = blind_rounds(self.seed, self.scenario, self.kinds)
+        return [list(one.faults) for one in [one for one in rounds if not one.is_last] or rounds]
+
+    @property
+    def has_campaign(self) -> bool:
+        """True if the rounds are chosen during the run."""
+        return bool(self.program_names and not self.has_schedule and self.kinds)
+
+    def campaign(self, clock: Callable[[], float]) -> Campaign:
+        """Returns the rounds of the seed."""
+        assert self.scenario is not None
+        limit = self._get("time", None)
+        return Campaign(self.seed, self.scenario, self.kinds, self.member_names, self.rest_s, None if limit is None else seconds_of(limit), clock)
 
     def drawn(self) -> Schedule:
         """Returns the seed's schedule."""
@@ -221,8 +253,10 @@ class Settings:
                 text = file.read()
         schedule = Schedule.parse(text if isinstance(text, (str, bytes)) else json.dumps(text), self.member_names, self.program_names)
         has_leader = self.scenario is not None and any(isinstance(wanted, ELECTIONS) for wanted in self.scenario.properties)
-        if not has_leader and (aimed := {LEADING_COPY, STANDBY_COPIES} & {name for fault in schedule.faults for name in fault.members}):
+        if not has_leader and (aimed := {LEADING_COPY, OTHER_COPIES, STANDBY_COPIES} & {name for fault in schedule.faults for name in fault.members}):
             raise Refused(f"cannot aim at {min(aimed)}: the scenario has no property one-leader or leader-probe")
+        if self.server is None and any(fault.request for fault in schedule.faults):
+            raise Refused("cannot aim at a request: the cluster is external, so its traffic does not pass through a proxy")
         for name in dict.fromkeys(fault.kind for fault in schedule.faults):
             reason = self._why_not(KINDS[name])
             if reason is not None:
@@ -267,12 +301,14 @@ class Settings:
         words += [f"--flag={flag}" for flag in self.flags]
         words += command_words(self._arguments)
         words += [f"--{name}" for name in ("zookeeper", "fail-fast") if getattr(self._arguments, name.replace("-", "_"), None)]
+        words += ["--no-fail-fast"] if self.program_names and not self.fail_fast else []
         words += ["--scenario", self.scenario.path] if self.scenario is not None else []
         words += [f"--env={assignment}" for assignment in self._env]
         if schedule is not None:
             words += ["--schedule", schedule.to_text()]
         else:
-            words += ["--time", text_of(self.seconds)]
+            words += ["--time", text_of(self.seconds)] if not self.has_campaign or self._get("time", None) is not None else []
+            words += ["--jobs", str(self._arguments.jobs)] if getattr(self._arguments, "jobs", None) else []
             words += ["--faults", ",".join(self.kinds) or "none"]
         words += ["--workload", ",".join(plan.workloads)] if plan.workloads else []
         return shlex.join([*words, "--seed", str(self.seed), "--rate", str(self.rate), "--recovery-max", text_of(self.recovery_max_s)])

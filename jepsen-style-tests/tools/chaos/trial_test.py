@@ -50,6 +50,7 @@ class FakeCluster:
             member.client_address = address
         self.size = 3
         self.faults = Noted(self.bench)
+        self.faults.take_requests = list
         self.directory = directory
         self.endpoints = self.client_endpoints = [address] * 3
         self.environment = {"CONCLAVE_ENDPOINTS": address, "PATH": os.environ["PATH"]}

@@ -3,7 +3,7 @@
 import sys
 
 from chaos.evidence import Answer, Life
-from chaos.properties import Agrees, Cache, Command, LeaderProbe, NoLostUpdate, OneLeader, Recovers
+from chaos.properties import Agrees, Cache, Command, LeaderProbe, NoLostUpdate, OneLeader, Recovers, Registry
 from chaos.properties_test import JudgedTest, fault, record, values
 
 COPIES = {"w-1": [], "w-2": []}
@@ -42,6 +42,17 @@ class WholeRunTest(JudgedTest):
     def test_two_writers_of_one_token_fail(self):
         self.expect("FAIL", "same token 7", OneLeader("k", writer=r" (\w)"), values("5 a", "7 b", "7 c"))
         self.expect("UNKNOWN", "no writer", OneLeader("k", writer=r" (\w)"), values("5 a", "7"))
+
+    def test_two_copies_that_the_relay_saw_with_one_token_fail(self):
+        shared = values("5", "7", "7", "7", lines=COPIES, writers={2: "w-1", 3: "w-2", 5: "w-1"})
+        self.assertEqual(self.expect("FAIL", "w-2 and w-1 wrote with the same token 7", OneLeader("k"), shared)["copies"], ["w-2", "w-1"])
+        self.expect("UNKNOWN", "", OneLeader("k", writer="()"), shared)
+        self.expect("UNKNOWN", "1 hand-overs", OneLeader("k"), values("5", "7", "7", "7", lines=COPIES, writers={2: "w-1", 3: "w-2", 5: "w-2"}))
+
+    def test_a_hand_over_from_a_copy_to_itself_is_none(self):
+        for successor, verdict, explanation in (("w-1", "UNKNOWN", "0 hand-overs"), ("w-2", "PASS", "1 hand-overs")):
+            more = {"faults": [fault("cut-program", 0.5, 1.5, "w-1")], "lives": {"w-1": [Life(0, 9)]}, "writers": {2: "w-1", 3: successor}}
+            self.expect(verdict, explanation, OneLeader("k"), values("5", "7", "7", **more))
 
     def test_a_counter_must_exist_and_count_after_the_fault(self):
         self.expect("FAIL", "deleted at 2", NoLostUpdate("k"), values("1", "2", None, faults=[fault("pause-program", 0.2, 0.8, "w")]))
@@ -123,3 +134,73 @@ class LeaderProbeTest(JudgedTest):
 
     def test_no_leader_fails(self):
         self.check("FAIL", "no copy led", "LLL.........", "....LLLL....")
+
+
+class TakeOverTest(JudgedTest):
+    def judged(self, verdict, explanation, faults, successor_s=None, copies=COPIES, **more):
+        """w-1 leads until 2 s, and again from 41 s unless w-2 has taken over. With a lease of 4 s, a successor has 14 s."""
+        writes = [(1, "k", "5"), (2, "k", "5"), (successor_s or 41, "k", "7"), (42, "k", "7")]
+        writers = {2: "w-1", 3: "w-1", 4: "w-2" if successor_s else "w-1"}
+        fields = {"lines": copies, "faults": faults, "writers": writers, "lease_s": 4, "end_s": 50, "lives": {"w-1": [Life(0, 50)]}} | more
+        return self.expect(verdict, explanation, OneLeader("k"), record(*writes, **fields))
+
+    def test_a_standby_must_take_over(self):
+        for kind in ("pause-program", "cut-program", "kill-program"):
+            for to_s in (40, None):
+                found = self.judged("FAIL", "no other copy took over from w-1 within 14 s", [fault(kind, 2, to_s, "w-1")], end_s=41.5)
+                self.assertEqual((found["at_s"], found["copies"]), (16, ["w-2"]))
+        self.assertTrue(self.judged("FAIL", "took over", [fault("cut-program", 2, 40, "w-1")], successor_s=17)["latency"])
+
+    def test_a_slow_successor_within_the_limits_of_the_scenario_passes(self):
+        cut = [fault("cut-program", 2, 40, "w-1")]
+        self.judged("PASS", "", cut, successor_s=15)
+        self.judged("PASS", "", cut, successor_s=30, within_s=25)
+        self.judged("PASS", "", cut, successor_s=30, startup_s=15)
+
+    def test_no_successor_is_required_without_a_healthy_copy_and_store(self):
+        for faults in (
+            [fault("cut-program", 2, 15, "w-1")],
+            [fault("cut-program", 2, 40, "w-2")],
+            [fault("cut-program", 2, 40, "w-1", "w-2")],
+            [fault("cut-program", 2, 40, "w-1"), fault("kill", 3, 40, "m0", "m1")],
+            [fault("cut-program", 2, 40, "w-1") | {"reached": []}],
+            [fault("partition-program", 2, 40, "w-1")],
+        ):
+            with self.subTest(faults):
+                self.judged("UNKNOWN", "no leader came back", faults)
+        self.judged("UNKNOWN", "no leader came back", [fault("cut-program", 2, 40, "w-1")], copies={"w-1": [], "other": []})
+
+    def test_copies_that_elect_by_themselves_need_a_majority(self):
+        answers = {"w-1": [Answer(at_s, at_s + 0.1, not 2 < at_s < 40) for at_s in range(50)]}
+        for copies, verdict in ((COPIES, "UNKNOWN"), (COPIES | {"w-3": []}, "FAIL")):
+            evidence = record(lines=copies, answers=answers, faults=[fault("pause-program", 2.5, 40, "w-1")], calms=[(40, 49)])
+            self.expect(verdict, "", LeaderProbe("w", ["probe"]), evidence)
+
+
+class RegistryTest(JudgedTest):
+    def judged(self, verdict, explanation, vanished_s=14, returned_s=7, names=("k/w-1", "k/w-2"), **more):
+        """w-1 is cut off from 2 to 6 s, and loses its key. w-2 is dead from 12 to 22 s. The lease is 2 s."""
+        first, second = names
+        changes = [(0, first, "up"), (0, second, "up"), (4, first, None), (returned_s, first, "up"), (vanished_s, second, None), (23, second, "up")]
+        faults = [fault("cut-program", 2, 6, "w-1"), fault("kill-program", 12, 22, "w-2")]
+        fields = {"lines": COPIES, "faults": faults, "calms": [(6, 12), (22, 30)], "lease_s": 2} | more
+        evidence = record(*sorted((change for change in changes if change[0] is not None), key=lambda change: change[0]), **fields)
+        return self.expect(verdict, explanation, Registry("w", "k/", within=3), evidence)
+
+    def test_keys_that_vanish_and_return_pass(self):
+        self.judged("PASS", "1 vanished after a kill, 1 returned")
+        self.judged("PASS", "", vanished_s=16.9, returned_s=8.9)
+
+    def test_a_key_that_outlives_its_copy_fails(self):
+        self.judged("FAIL", "k/w-2 outlived w-2 by more than 5 s", vanished_s=None)
+
+    def test_a_copy_that_does_not_return_fails(self):
+        self.judged("FAIL", "w-1 had no key for more than 3 s", returned_s=None)
+
+    def test_a_key_without_a_name_belongs_to_its_writer(self):
+        self.judged("FAIL", "w-1 had no key", returned_s=None, names=("k/a", "k/b"), writers={2: "w-1", 3: "w-2", 6: "w-2"})
+        self.judged("UNKNOWN", "put {name} into the key", names=("k/a", "k/b"))
+
+    def test_it_passes_only_after_a_kill_and_an_expiry(self):
+        self.judged("UNKNOWN", "no copy was killed", faults=[fault("cut-program", 2, 6, "w-1")])
+        self.judged("UNKNOWN", "no copy was paused or cut off", faults=[fault("kill-program", 12, 22, "w-2")])

@@ -13,7 +13,7 @@ from chaos import catalogue
 from cluster import HANG_LIMIT_S
 from e2e.support.settings import CHAOS, SERVER
 
-# chaos_lost_lease and chaos_zookeeper_gallery run these.
+# chaos_lost_lease and chaos_default_gallery run these.
 ELSEWHERE = {"ignored-lease-loss", "zookeeper-duplicate-create", "zookeeper-ignored-expiry"}
 
 

@@ -19,8 +19,9 @@ function repetition(result) {
   const result = JSON.parse(document.getElementById("result")?.textContent ?? "");
   const timeline = new Timeline(result);
   const failed = failures(result);
-  document.getElementById("report")?.replaceChildren(...failed.map((check) => violation(check, timeline)), ...undecided(result),
-    timeline.element, ...timeline.service?.outputSection(timeline) ?? [], ...(failed.length ? repetition(result) : []), verdicts(result),
+  document.getElementById("report")?.replaceChildren(...failed.map((check) => violation(check, timeline)),
+    ...(failed.length ? timeline.service?.storeSection() ?? [] : []), ...undecided(result), timeline.element,
+    ...timeline.service?.outputSection(timeline) ?? [], ...(failed.length ? repetition(result) : []), verdicts(result),
     ...numbers(result, timeline), ...(failed.length ? [] : repetition(result)));
   timeline.draw();
 }

@@ -59,7 +59,8 @@ class Service {
    * @param {number} end_s
    */
   constructor(result, end_s) {
-    const { copies, terms, writes, output, exits } = result.service;
+    const { copies, terms, writes, output, exits, store } = result.service;
+    this.store = store;
     this.end = end_s;
     /** @type {Term[]} */
     this.terms = terms.map((/** @type {any} */ term) => ({ ...term, copy: term.copy || "unknown copy", to_s: term.to_s ?? end_s }))
@@ -151,6 +152,21 @@ class Service {
     choose(0);
     return [element("label", "quiet", "Program output around the violation ",
       ...(choices.length > 1 ? [menu(["copies involved", "all copies"], choose)] : [])), holder];
+  }
+
+  /** The keys and leases, as they were read when the run had found its first violation. */
+  storeSection() {
+    if (!this.store) return [];
+    const { at_s, count: total, keys, leases } = this.store;
+    const code = (/** @type {string} */ text) => element("code", "", text);
+    const shown = keys.length < total ? `${count(keys.length)} of ${count(total)} keys: those with a lease, and the latest` : `${count(total)} ${total === 1 ? "key" : "keys"}`;
+    return [element("section", "store", element("h2", "", "The store at the violation"),
+      element("p", "quiet", `Read at ${seconds(at_s, 3)}: ${shown}, and ${count(leases.length)} ${leases.length === 1 ? "lease" : "leases"}.`),
+      ...(keys.length ? [table("Keys", ["key", "value", "lease", "created#", "modified#", "written by"], keys.map((/** @type {any} */ key) =>
+        [code(key.key), code(key.value), key.lease || "none", key.created, key.modified, key.writer || "–"]))] : []),
+      ...(leases.length ? [table("Leases", ["lease", "TTL#", "left#", "keys"], leases.map((/** @type {any} */ lease) =>
+        [lease.id, `${lease.ttl_s} s`, `${lease.left_s} s`,
+          code(keys.filter((/** @type {any} */ key) => key.lease === lease.id).map((/** @type {any} */ key) => key.key).join(" "))]))] : []))];
   }
 
   /**

@@ -1,0 +1,226 @@
+"""Carries out the runs of one command on as many clusters at once as the machine carries, and as the service tolerates."""
+
+import dataclasses
+import io
+import multiprocessing.connection
+import signal
+import sys
+import time
+from typing import Sequence
+
+from chaos import merge
+from chaos.campaign import Campaign, Seat
+from chaos.capacity import WINDOW_S, Capacity
+from chaos.display import Display
+from chaos.headline import counted
+from chaos.history import History
+from chaos.run import Plan, Progress
+from chaos.schedule import Schedule
+from chaos.worker import Failed, Finished, State, Up, Worker
+
+LOOK_EVERY_S = 0.1
+CLUSTERS_MIN = 2  # of a campaign on any machine, because its longest round only waits
+RETIRE_EVERY_S = 3.0
+
+
+class ClusterFailed(Exception):
+    """The run on a cluster could not be carried out. The text says why, and may have several lines."""
+
+
+@dataclasses.dataclass(eq=False)
+class Job:
+    """One run. A campaign plays its rounds after `schedule`, on any number of clusters. Without one, the run has a single cluster."""
+
+    plan: Plan
+    schedule: Schedule
+    history: History
+    campaign: Campaign | None = None
+    began: float | None = None
+    clusters: int = 0  # that were started
+    parts: list[Finished] = dataclasses.field(default_factory=list)
+    may_replay: bool = True  # the rounds of a cluster that its neighbours have slowed down
+
+    def clock(self) -> float:
+        return 0.0 if self.began is None else time.monotonic() - self.began
+
+    @property
+    def is_stopped(self) -> bool:
+        return self.plan.fail_fast and any(part.result["verdict"] == "FAIL" for part in self.parts)
+
+
+@dataclasses.dataclass(eq=False)
+class _Cluster:
+    job: Job
+    worker: Worker
+    seat: Seat | None
+    history: History
+    is_first: bool
+    up_at: float = 0.0
+    has_had_neighbours: bool = False
+
+
+class Pool:
+    """`jobs_max` limits the number of clusters. Without it, the first cluster shows whether the service shares nothing, and can run on
+    several. A context manager, at whose end all clusters are gone."""
+
+    def __init__(self, jobs: Sequence[Job], jobs_max: int | None, display: Display):
+        self._jobs = jobs
+        self._capacity = Capacity()
+        self._limit = jobs_max or 1
+        self._is_parallel = self._limit > 1  # stays true if the limit is lowered later
+        self._decides = jobs_max is None  # until the first service is up
+        self._display = display
+        self._clusters: list[_Cluster] = []
+        self._retired_at = 0.0
+        self._shown = 0  # the last second
+
+    def __enter__(self) -> "Pool":
+        signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self._abort(self._clusters)
+
+    def finish(self, job: Job) -> Finished:
+        """Blocks until the job is complete, while later ones may begin. Raises ClusterFailed if a run cannot be carried out."""
+        while self._of(job) or self._wanted(job):
+            self._capacity.measure()
+            self._start_cluster()
+            ready = multiprocessing.connection.wait([cluster.worker.connection for cluster in self._clusters], LOOK_EVERY_S)
+            for cluster in [cluster for cluster in self._clusters if cluster.worker.connection in ready]:
+                if cluster in self._clusters:
+                    self._receive(cluster)
+            for cluster in [cluster for cluster in self._clusters if cluster.worker.state is State.ASKING]:
+                self._deal(cluster)
+            if job.campaign is not None and int(job.clock()) > self._shown:
+                self._shown = int(job.clock())
+                self._display.second(job.clock(), self._progress(job, job.campaign))
+        self._shown = 0
+        return job.parts[0] if job.campaign is None else self._combined(job, job.campaign)
+
+    # ---- Clusters. ----
+
+    def _of(self, job: Job) -> list[_Cluster]:
+        return [cluster for cluster in self._clusters if cluster.job is job]
+
+    def _wanted(self, job: Job) -> bool:
+        """Returns true if the job has work for another cluster."""
+        if job.campaign is None or job.is_stopped:
+            return job.began is None
+        if not self._is_parallel and job.parts:
+            return False  # a service that keeps state outside the cluster cannot move to a new one
+        return job.campaign.open_rounds() > sum(cluster.worker.state in (State.STARTING, State.ASKING) for cluster in self._of(job))
+
+    def _start_cluster(self) -> None:
+        job = next(filter(self._wanted, self._jobs), None)
+        if job is None or len(self._clusters) >= self._limit:
+            return
+        starting = sum(cluster.worker.state is State.STARTING or time.monotonic() < cluster.up_at + WINDOW_S for cluster in self._clusters)
+        least = CLUSTERS_MIN if job.campaign is not None else 1
+        if len(self._clusters) >= least and not self._capacity.has_room(len(self._clusters) - starting, starting):
+            return
+        job.began = job.began or time.monotonic()
+        job.clusters += 1
+        if job.campaign is None:
+            display, own = Display(prefix=f"seed {job.plan.seed}: "), job.history
+        else:
+            display = Display(sys.stderr if job is self._jobs[0] and job.clusters == 1 else io.StringIO(), has_notes=False)
+            own = job.history.of_cluster(job.clusters)
+        seat = job.campaign.seat() if job.campaign is not None else None
+        self._clusters.append(_Cluster(job, Worker(job.plan, job.schedule, display, own), seat, own, job.clusters == 1))
+        for cluster in self._clusters if len(self._clusters) > 1 else ():
+            cluster.has_had_neighbours = True
+
+    def _abort(self, clusters: Sequence[_Cluster]) -> None:
+        clusters = list(clusters)
+        for cluster in clusters:
+            cluster.worker.abort()
+        for cluster in clusters:
+            self._remove(cluster)
+            if cluster.seat is not None:
+                cluster.history.discard()
+
+    def _remove(self, cluster: _Cluster) -> None:
+        cluster.worker.close()
+        self._clusters.remove(cluster)
+
+    def _receive(self, cluster: _Cluster) -> None:
+        message = cluster.worker.receive()
+        job, is_starting = cluster.job, cluster.worker.state is State.STARTING
+        if is_starting and cluster.has_had_neighbours and not cluster.is_first and not (isinstance(message, Up) and message.is_up):
+            self._abort([cluster])
+            self._replay(cluster, len(self._clusters), "the service did not start on a further cluster")
+        elif isinstance(message, Failed):
+            raise ClusterFailed(message.reason)
+        elif isinstance(message, Up):
+            cluster.worker.state, cluster.up_at = State.WORKING, time.monotonic()
+            self._decide(message)
+        elif isinstance(message, Progress):
+            cluster.worker.state = State.ASKING
+            if job.campaign is not None and cluster.seat is not None and (finished := job.campaign.finish_round(cluster.seat, message)):
+                self._display.note(self._prefix(job) + finished.name + (" (its request did not come)" if message.has_missed else ""))
+        else:
+            self._remove(cluster)
+            self._take_result(cluster, message)
+
+    def _decide(self, up: Up) -> None:
+        if self._decides and up.shared:
+            self._display.line(f"using one cluster at a time, because the programs may share {up.shared}; --jobs N overrides that")
+        elif self._decides and up.is_up:
+            self._limit, self._is_parallel = self._capacity.default_jobs, True
+        self._decides = False
+
+    def _deal(self, cluster: _Cluster) -> None:
+        campaign, seat = cluster.job.campaign, cluster.seat
+        if campaign is None or seat is None:
+            cluster.worker.deal(None)
+            return
+        working = sum(other.worker.state is not State.ENDING for other in self._clusters)
+        is_crowded = working > CLUSTERS_MIN and self._capacity.is_crowded() and time.monotonic() > self._retired_at + RETIRE_EVERY_S
+        if seat.rounds and (is_crowded or working > self._limit):
+            self._retired_at = time.monotonic()
+            cluster.worker.deal(None)
+        elif (dealt := campaign.deal(seat, self._is_parallel)) is not None or not campaign.is_learning or any(one.is_last for one in seat.rounds):
+            cluster.worker.deal(dealt)
+
+    def _take_result(self, cluster: _Cluster, part: Finished) -> None:
+        job = cluster.job
+        was_slowed = any(check["verdict"] == "UNKNOWN" and check.get("misses") for check in part.result["properties"])
+        if was_slowed and cluster.seat is not None and cluster.has_had_neighbours and job.may_replay and part.result["verdict"] != "FAIL":
+            job.may_replay = False
+            cluster.history.discard()
+            self._replay(cluster, max(CLUSTERS_MIN, len(self._clusters) // 2), "the machine was overloaded")
+            return
+        job.parts.append(part)
+        if job.is_stopped:
+            self._abort(self._of(job))
+
+    def _replay(self, cluster: _Cluster, limit: int, why: str) -> None:
+        self._limit = max(1, min(self._limit, limit))
+        self._display.line(f"using at most {counted(self._limit, 'cluster')} at a time, because {why}")
+        if cluster.job.campaign is not None and cluster.seat is not None:
+            cluster.job.campaign.replay(cluster.seat)
+
+    # ---- Results. ----
+
+    def _prefix(self, job: Job) -> str:
+        return f"seed {job.plan.seed}: " if len(self._jobs) > 1 else ""
+
+    def _progress(self, job: Job, campaign: Campaign) -> str:
+        clusters = len(self._of(job))
+        if campaign.is_learning:
+            return "learning the requests"
+        return f"{campaign.played} of {campaign.planned()} rounds, {counted(clusters, 'cluster')}, about {campaign.left_s(clusters):.0f} s left"
+
+    def _combined(self, job: Job, campaign: Campaign) -> Finished:
+        """After an early stop, the result is that of the cluster with the violation."""
+        parts = [job.parts[position] for position in merge.ordered([part.result for part in job.parts])]
+        if job.is_stopped:
+            for other in parts[1:]:
+                other.history.discard()
+            parts = parts[:1]
+            result = parts[0].result | {"title": f"{job.plan.title}, stopped after {job.clock():.0f} s"}
+        else:
+            title = f"{job.plan.title}, {counted(campaign.played, 'round')} on {counted(len(parts), 'cluster')} in {job.clock():.0f} s"
+            result = merge.merged([part.result for part in parts], [campaign.verdict()]) | {"title": title}
+        return Finished(result, parts[0].played, job.history.combined([(part.history, part.result) for part in parts]))
