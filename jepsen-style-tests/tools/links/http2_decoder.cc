@@ -1,5 +1,5 @@
 // Decodes HTTP/2, which carries gRPC, and also the JSON gateway's calls of some clients.
-#include <nghttp2/nghttp2.h>
+#include <nghttp2/nghttp2.h>  // tidy: allow(third-party) for its HPACK decoder
 
 #include <deque>
 #include <map>

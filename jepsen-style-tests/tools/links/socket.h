@@ -1,4 +1,5 @@
-// A nonblocking TCP socket of the relay, which may carry TLS. Tests only; on the relay's lane.
+// A nonblocking TCP socket of the relay, which may carry TLS, and the ways to break its
+// connection. Tests only; on the relay's lane.
 #pragma once
 
 #include <sys/types.h>

@@ -1,7 +1,7 @@
 #include "jepsen-style-tests/tools/links/tls_opening.h"
 
-#include <openssl/err.h>
-#include <openssl/pem.h>
+#include <openssl/err.h>  // tidy: allow(third-party) the relay terminates TLS
+#include <openssl/pem.h>  // tidy: allow(third-party) the relay terminates TLS
 #include <sys/socket.h>
 
 #include <cerrno>

@@ -3,7 +3,7 @@
 // member. It checks neither, because both ends still do. Tests only; on the relay's lane.
 #pragma once
 
-#include <openssl/ssl.h>
+#include <openssl/ssl.h>  // tidy: allow(third-party) the relay terminates TLS
 
 #include <map>
 #include <memory>
