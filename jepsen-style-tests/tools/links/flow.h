@@ -35,7 +35,7 @@ class Flow {
   // Passes the end of the input on as a reset.
   void EndWithReset() { was_reset_ = true; }
 
-  // To be called when the source is readable, and only while WantsInput().
+  // To be called when the source is readable, and only while WantsInput() or CanDrain().
   void Read();
   // Gives to the sink what has arrived by now.
   void Deliver();
@@ -44,6 +44,8 @@ class Flow {
 
   // A link that is cut takes nothing: the sender's kernel keeps it, as if it had no answer.
   bool WantsInput() const;
+  // Returns true if the sink is gone but the source is not. Read() then feeds only the filter.
+  bool CanDrain() const { return over_ && !input_ended_ && !IsCut(); }
   // Whether the sink must take bytes before anything else can happen.
   bool WantsOutput() const { return blocked_ && !over_ && !IsCut(); }
   // When Deliver() is to be called next; kNever if something else must happen first.

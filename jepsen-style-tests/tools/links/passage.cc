@@ -35,8 +35,7 @@ Passage::End::~End() {
 }
 
 void Passage::End::UpdateWatch() {
-  const bool readable =
-      from_->WantsInput() && (from_ != &passage_->there_ || passage_->reads_client_at_ == kNever);
+  const bool readable = passage_->WantsInput(*from_);
   const bool writable = to_->WantsOutput();
   if (readable == readable_ && writable == writable_) return;
   server::EventLoop* const loop = passage_->loop_;
@@ -104,6 +103,12 @@ void Passage::OnTrapCleared() {
   if (std::exchange(holds_request_, false)) {
     reads_client_at_ = loop_->Now() + kHeadStartOfHeldRequest;
   }
+}
+
+bool Passage::WantsInput(const Flow& flow) const {
+  if (reads_client_at_ == kNever) return flow.WantsInput();
+  // The answer to a released request is decoded even if its client has gone.
+  return &flow == &back_ && (flow.WantsInput() || flow.CanDrain());
 }
 
 void Passage::ShowToTap(Sender sender, std::string_view bytes) {

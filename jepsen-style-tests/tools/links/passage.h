@@ -65,6 +65,7 @@ class Passage {
 
   std::string_view FilterRequests(std::string_view bytes);
   std::string_view FilterAnswers(std::string_view bytes);
+  bool WantsInput(const Flow& flow) const;
   void ShowToTap(Sender sender, std::string_view bytes);
   void RecordLostAnswer();
   // After anything has happened: watches, waits for, and ends what is to be.
