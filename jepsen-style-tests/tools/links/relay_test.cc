@@ -241,6 +241,90 @@ TEST_F(RelayTest, NewClientsWaitWhileAProgramWithFaultsRestarts) {
   EXPECT_TRUE(loop_.RunUntil([&] { return accepted_.valid(); }));
 }
 
+// The program "worker" has its own port.
+class ObservedProgramTest : public RelayTest {
+ protected:
+  ObservedProgramTest() {
+    port_ = *relay_.AddPort(Relay::PortKind::kForClients, "m0", 0, m0_->address().port(), "worker");
+    relay_.Observe();
+  }
+
+  void ConnectWorker() {
+    accepted_.Reset();
+    dialled_ = Dial(port_);
+    ASSERT_TRUE(loop_.RunUntil([&] { return accepted_.valid(); }));
+  }
+
+  const std::string range_ = "POST /v3/kv/range HTTP/1.1\r\nContent-Length: 2\r\n\r\n{}";
+  const std::string put_ = "POST /v3/kv/put HTTP/1.1\r\nContent-Length: 2\r\n\r\n{}";
+  const std::string answer_ = "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}";
+  uint16_t port_ = 0;
+};
+
+TEST_F(ObservedProgramTest, HeldRequestArrivesBeforeItsClientIsSeenToClose) {
+  ConnectWorker();
+  relay_.SetTrap(Trap{.programs = {"worker"}, .pattern = "Put"});
+  Send(dialled_, range_ + put_);
+  EXPECT_TRUE(Receives(accepted_, range_));
+  ResetOnClose(dialled_.get());
+  dialled_.Reset();
+  relay_.SetProgram("worker", -1, {});
+  loop_.Skip(Seconds(1));
+  EXPECT_THAT(Received(accepted_), IsEmpty());
+  relay_.Heal();
+  loop_.RunUntilQuiet();
+  EXPECT_TRUE(Receives(accepted_, put_));
+  Send(accepted_, answer_.substr(0, 5));
+  Send(accepted_, answer_.substr(5) + answer_);
+  EXPECT_EQ(relay_.TakeCalls().size(), 2u);
+  loop_.Skip(Seconds(1));
+  EXPECT_THAT(Received(accepted_), ::testing::AnyOf(kReset, kEnd));
+}
+
+TEST_F(ObservedProgramTest, NoByteOfATrappedAnswerArrives) {
+  for (const Trap::Action action : {Trap::Action::kHoldAnswer, Trap::Action::kLoseAnswer}) {
+    ConnectWorker();
+    Send(dialled_, range_ + put_);
+    relay_.SetTrap(Trap{{"worker"}, "Put", action, true});
+    for (const char byte : answer_ + answer_.substr(0, 20)) Send(accepted_, std::string(1, byte));
+    EXPECT_TRUE(Receives(dialled_, answer_));
+    Send(accepted_, answer_.substr(20));
+    ASSERT_TRUE(relay_.sprung_trap().has_value());
+    if (action == Trap::Action::kHoldAnswer) {
+      EXPECT_THAT(Received(dialled_), IsEmpty());
+    }
+    relay_.SetTrap(std::nullopt);
+    EXPECT_TRUE(Receives(dialled_, action == Trap::Action::kHoldAnswer ? answer_ : kReset));
+  }
+}
+
+TEST_F(ObservedProgramTest, UnfinishedAnswerArrivesWhenTheMemberCloses) {
+  ConnectWorker();
+  relay_.SetTrap(Trap{{"worker"}, "Put", Trap::Action::kHoldAnswer});
+  Send(dialled_, put_);
+  Send(accepted_, "HTTP/1.1 2");
+  server::EndOutput(accepted_.get());
+  EXPECT_TRUE(Receives(dialled_, std::string("HTTP/1.1 2") + kEnd));
+}
+
+TEST_F(ObservedProgramTest, BlackHoleTakesOnlyTheNextConnectionOfAnIdleProgram) {
+  relay_.Blackhole("worker");
+  EXPECT_FALSE(relay_.TakeImpact("worker").blackholed);
+  const ScopedFd dead = Dial(port_);
+  EXPECT_TRUE(relay_.TakeImpact("worker").blackholed);
+  relay_.Reset("m0");
+  loop_.Skip(Seconds(1));
+  EXPECT_GT(relay_.UseOf("worker").unused_for.at("m0"), Duration(0));
+  EXPECT_THAT(Received(dead), IsEmpty());
+  ConnectWorker();
+  relay_.Blackhole("worker");
+  accepted_.Reset();
+  relay_.Blackhole("worker");
+  loop_.Skip(Seconds(3));
+  EXPECT_THAT(Received(dialled_), IsEmpty());
+  ConnectWorker();
+}
+
 std::string TlsRecord(char type, const std::string& content) {
   return std::string{type, 3, 3, 0, static_cast<char>(content.size())} + content;
 }

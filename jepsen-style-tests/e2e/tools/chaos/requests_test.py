@@ -120,8 +120,15 @@ class RequestsTest(unittest.TestCase):
             channel.call("KV.Txn", **swap(b"txn\n", 0))
         channel.call("KV.Put", key=b"large", value=bytes(1 << 20))
         self.assertEqual(len(channel.call("KV.Range", key=b"large").kvs[0].value), 1 << 20)
-        self.assertEqual(self.taken(), [("Txn txn?", True, True, self.revision_of("txn\n")), ("Txn txn?", True, False, 0),
-                                        ("Put large", True, True, self.revision_of("large")), ("Range large", False, False, 0)])
+        self.assertEqual(
+            self.taken(),
+            [
+                ("Txn txn?", True, True, self.revision_of("txn\n")),
+                ("Txn txn?", True, False, 0),
+                ("Put large", True, True, self.revision_of("large")),
+                ("Range large", False, False, 0),
+            ],
+        )
         lease = channel.call("Lease.LeaseGrant", TTL=60).ID
         list(channel.stream("Lease.LeaseKeepAlive", iter([rpc.request_of("Lease.LeaseKeepAlive", ID=lease)] * 2)))
         watch = channel.stream("Watch.Watch", iter([rpc.request_of("Watch.Watch", create_request={"key": b"txn\n", "start_revision": 1})]))
@@ -136,8 +143,10 @@ class RequestsTest(unittest.TestCase):
         self.post(connection, "/v3/kv/put", key=encoded("gone"), lease=1)
         connection.request("POST", "/v3/watch", iter([json.dumps({"create_request": {"key": encoded("gone")}}).encode()]), self.headers)
         self.assertIn(b"created", connection.getresponse().readline())
-        self.assertEqual(self.taken(), [("DeleteRange gone", True, True, 0), ("DeleteRange gone", True, False, 0),
-                                        ("Put gone", True, False, 0), ("Watch gone", False, False, 0)])
+        self.assertEqual(
+            self.taken(),
+            [("DeleteRange gone", True, True, 0), ("DeleteRange gone", True, False, 0), ("Put gone", True, False, 0), ("Watch gone", False, False, 0)],
+        )
 
     def test_reports_zookeeper_multis(self) -> None:
         wire = self.zookeeper()
@@ -145,8 +154,15 @@ class RequestsTest(unittest.TestCase):
         for _ in range(2):
             wire.ok(Op.MULTI, multi_body((Op.CHECK, version_body("/")), (Op.SET_DATA, set_body("/null", b"data", 0))))
         wire.ok(Op.GET_CHILDREN2, read_body("/null"))
-        self.assertEqual(self.taken(), [("create /null", True, True, 0), ("multi /null", True, True, self.revision_of("zk/null")),
-                                        ("multi /null", True, False, 0), ("getChildren /null", False, False, 0)])
+        self.assertEqual(
+            self.taken(),
+            [
+                ("create /null", True, True, 0),
+                ("multi /null", True, True, self.revision_of("zk/null")),
+                ("multi /null", True, False, 0),
+                ("getChildren /null", False, False, 0),
+            ],
+        )
 
     def test_holds_requests_and_answers(self) -> None:
         for action in ("hold-request", "hold-answer"):
