@@ -214,6 +214,8 @@ class Nemesis:
 
     def _begin(self, number: int, fault: Fault, request: str = "") -> None:
         """`request` is the one at which the relay has stopped the copy, or lost its answer."""
+        if fault.members == (OTHER_COPIES,) and not self._resolve(fault.members):
+            return  # the calm goes on
         kind = KINDS[fault.kind]
         everybody = self._programs if kind.hits == "program" else self._members
         began_s = self._clock()

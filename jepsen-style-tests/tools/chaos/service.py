@@ -1,7 +1,6 @@
 """The user's service beside a cluster: its programs, the record of their writes, and the verdicts on both."""
 
 import contextlib
-import math
 import re
 import time
 from typing import Any, Callable, Mapping, Sequence
@@ -10,7 +9,8 @@ from cluster import HANG_LIMIT_S
 
 from chaos import crashes, readiness, sharing
 from chaos.aim import Aim, Leadership
-from chaos.evidence import Evidence, Interval, Keys
+from chaos.calms import Calms, seldom
+from chaos.evidence import Evidence, Keys
 from chaos.leader_probe import LeaderProbe
 from chaos.liveness import IN_FLIGHT_S, Agrees, Cache, Recovers
 from chaos.machine import Machine
@@ -35,7 +35,6 @@ EXPIRY_SHOWS_S = 2.0  # after its TTL, the loss of a lease has had its effect
 REQUEST_WITHIN_S = 12.0  # for a request of a work loop, which has recurred in a shorter calm round
 OTHERS_WITHIN_S = 5.0  # after a lease, for a write of another copy while one is paused at a request
 CALM_S = (3.0, 10.0)  # the shortest and the longest calm round
-LOOK_SHARE_MAX = 0.1  # of the time, for conditions that read the whole record
 
 
 class Service:
@@ -61,10 +60,8 @@ class Service:
         self._clock = clock
         self._target = target
         self._began_at = time.time()
-        self._healed_s = 0.0  # the last time
-        self._has_grace = False  # the last calm has not begun, because the service may still take its time to return
         self._store: dict[str, Any] | None = None  # its state at the first violation
-        self._calms: list[Interval] = [(0.0, 0.0)]  # the first one begins when the service is up, and the others after a heal
+        self._calms = Calms(properties, self, clock)
         relay = target.faults if programs and target.faults is not None and target.faults.why_not("cut_program") is None else None
         with contextlib.ExitStack() as stack:
             self._witness = stack.enter_context(Witness(self._addresses, filter(None, map(keys_of, properties)), clock))
@@ -131,18 +128,17 @@ class Service:
             say("waiting until the service is up")
         if missing := self._readiness.wait_for_start(lambda: next(filter(None, map(self._missing, self._properties)), "")):
             say(f"the service is not up: {missing}. If it needs more time, give its programs a `ready` condition")
-        self._calms[0] = self._clock(), math.inf
+        self._calms.up()
         if self.copies and (lease_s := self.aim.lease_s()):  # read now, because a service that dies has no lease later
             say(f"faults and recoveries wait for leases of {lease_s:g} s, which makes the run longer; `lease-max` in a scenario limits that")
         return not missing
 
     def calm_round(self) -> Callable[[], bool]:
         """Returns a function that says whether the programs have had time to repeat their requests, including the renewals of their leases."""
-        up_s = self._calms[0][0]
         least_s = min(max(CALM_S[0], self.aim.lease_s() * 2 / 3 + 1), CALM_S[1])
 
         def is_over() -> bool:
-            took_s = self._clock() - up_s
+            took_s = self._clock() - self._calms.up_s
             return took_s >= CALM_S[1] or (took_s >= least_s and all(step.recurs for step in self.traffic.steps() if step.is_watched and step.changed))
 
         return is_over
@@ -172,85 +168,35 @@ class Service:
 
     def _vanished(self, wanted: Registry, hit: set[str]) -> Callable[[], bool]:
         deadline_s = self._clock() + wanted.vanish_s(self.aim.lease_s()) + AMPLE_S
-        return self._seldom(lambda: self._clock() > deadline_s or hit.isdisjoint(wanted.registered(self._present())))
+        return seldom(lambda: self._clock() > deadline_s or hit.isdisjoint(wanted.registered(self.present())), self._clock)
 
     def _written(self, key: str, since_s: float, deadline_s: float) -> Callable[[], bool]:
         return lambda: self._clock() > deadline_s or any(write.at_s > since_s for write in self._witness.latest(key, 1))
 
-    def _seldom(self, condition: Callable[[], bool]) -> Callable[[], bool]:
-        """Returns a costly condition as one that is false between its evaluations."""
-        next_s = 0.0
-
-        def is_met() -> bool:
-            nonlocal next_s
-            if (began_s := self._clock()) < next_s:
-                return False
-            result = condition()
-            next_s = began_s + (0.0 if result else max(0.2, (self._clock() - began_s) / LOOK_SHARE_MAX))
-            return result
-
-        return is_met
-
     def broken(self) -> None:
-        """Ends the time without faults, unless it has ended already."""
-        from_s, to_s = self._calms[-1]
-        self._calms[-1] = min(from_s, self._clock()), min(to_s, self._clock())
+        """Ends the time without faults."""
+        self._calms.broken()
         for copy in self.copies:
             copy.is_hit_at_start &= not copy.is_running()
 
     def healed(self, grace_s: float = 0.0) -> None:
-        """Blocks until restarted copies are up, and then begins a time without faults. With `grace_s` it begins only when `settling` finds
-        the service back, or after that time."""
+        """Blocks until restarted copies are up, and then begins a time without faults. With `grace_s` it begins only when the service is
+        back, or after that time."""
         self._readiness.wait_for_restarts()
-        self._healed_s, self._has_grace = self._clock(), grace_s > 0
-        self._calms.append((self._healed_s + grace_s, math.inf))
+        self._calms.healed(grace_s)
 
     def settling(self, extends: Callable[[float, float], bool] = lambda _since_s, _now_s: False) -> Callable[[], bool]:
-        """Returns a function that says whether the last heal can be judged. Damage can show as late as one lease TTL after a heal, so
-        the service must work after that time, or else miss its time limit. `extends` can put off that limit."""
-        if len(self._calms) < 2 or not (self.copies or self._properties):
-            return lambda: True
-        expired_s = self._healed_s + self.expiry_s()
-        since_s = max(expired_s, self._clock())
+        """Returns a function that says whether the last heal can be judged. `extends` can put off the time limits."""
+        return self._calms.settling(self.expiry_s(), self._readiness.startup_s, extends) if self.copies or self._properties else lambda: True
 
-        def is_settled(wanted: Property) -> bool:
-            calm_s = self._calms[-1][0]
-            from_s = max(since_s, calm_s, expired_s + wanted.proof_s if isinstance(wanted, LeaderProbe) else 0.0)
-            if not isinstance(wanted, (Recovers, LeaderProbe, *OF_COPIES)):
-                return self._clock() >= expired_s + wanted.within
-            if self._works(wanted, from_s):
-                return not isinstance(wanted, OF_COPIES) or self._clock() >= calm_s + wanted.within
-            return self._clock() > from_s + wanted.within + self._readiness.startup_s and not extends(from_s, self._clock())
-
-        def is_over() -> bool:
-            if self._has_grace and self._clock() < self._calms[-1][0]:
-                if not all(self._works(wanted, since_s) for wanted in self._properties):
-                    return False
-                self._end_grace()
-            return all(map(is_settled, self._properties))
-
-        is_over_now = self._seldom(is_over)
-        return lambda: self._clock() >= expired_s and is_over_now()
-
-    def _works(self, wanted: Property, since_s: float) -> bool:
+    def works(self, wanted: Property, since_s: float, healed_s: float) -> bool:
         """Returns true if the service has shown since then that it works, or if the property has no time limit."""
         if isinstance(wanted, Recovers):
             writes = self._witness.latest(wanted.key, 2)
-            return any(write.value is not None and write.at_s >= since_s and wanted.proves_recovery(write.at_s, self._proof_from_s()) for write in writes)
+            return any(write.value is not None and write.at_s >= since_s and wanted.proves_recovery(write.at_s, healed_s) for write in writes)
         if isinstance(wanted, LeaderProbe):
             return self._probed[wanted.program].has_leader_since(since_s)
-        return not isinstance(wanted, OF_COPIES) or wanted.holds(self._present(), since_s)
-
-    def _proof_from_s(self) -> float:
-        return self._healed_s if self._has_grace and self._clock() < self._calms[-1][0] else self._calms[-1][0]
-
-    def _end_grace(self) -> None:
-        """Begins the calm at the heal if the service has needed no grace, and otherwise now."""
-        self._has_grace = False
-        self._calms[-1] = self._healed_s, math.inf
-        limited = [wanted for wanted in self._properties if isinstance(wanted, (Recovers, LeaderProbe, *OF_COPIES))]
-        if any(verdict["verdict"] == "FAIL" for verdict in judge_all(limited, self._present())):
-            self._calms[-1] = self._clock(), math.inf
+        return not isinstance(wanted, OF_COPIES) or wanted.holds(self.present(), since_s)
 
     def _within_s(self) -> float:
         return max((wanted.within for wanted in self._properties), default=0.0)
@@ -272,8 +218,9 @@ class Service:
                 ),
                 "",
             )
-        if isinstance(wanted, Registry) and (present := self._present()) and None not in (registered := wanted.registered(present)):
-            return next((f"{copy} has no key below {wanted.prefix}" for copy in present.copies_of(wanted.program) if copy not in registered), "")
+        if isinstance(wanted, Registry) and None not in (registered := wanted.registered(self.present())):
+            missing = (copy.name for copy in self.copies if copy.spec.name == wanted.program and copy.name not in registered)
+            return next((f"{name} has no key below {wanted.prefix}" for name in missing), "")
         keys = keys_of(wanted)
         return "" if keys is None or self._has_written(keys) else f"{keys.text} has not been written"
 
@@ -314,7 +261,7 @@ class Service:
     def _save_store(self) -> None:
         self._store = self._store or store_state(self._addresses, self._clock(), self._writer_of)
 
-    def _present(self) -> Evidence:
+    def present(self) -> Evidence:
         """Returns the record so far, without the faults. It may be behind the store."""
         return self._evidence((), self._witness.complete(), self._clock())
 
@@ -327,7 +274,7 @@ class Service:
 
     def _evidence(self, faults: Sequence[Mapping[str, Any]], recorded: Sequence[Keys], end_s: float) -> Evidence:
         lives = {copy.name: copy.lives for copy in self.copies}
-        lead_in, *calms = [(min(from_s, end_s), min(to_s, end_s)) for from_s, to_s in self._calms]
+        lead_in, *calms = self._calms.until(end_s)
         writes = self._witness.writes()
         self.traffic.collect()
         writers = {write.revision: copy for of_key in writes.values() for write in of_key if (copy := self.traffic.writer_of(write.revision))}
