@@ -155,10 +155,10 @@ class MergeTest(unittest.TestCase):
 
 
 class CapacityTest(unittest.TestCase):
-    def capacity(self, own, others=0.0, waited_s=0.0, used_bytes=0):
+    def capacity(self, own, others=0.0, waited_s=0.0, used_bytes=0, runnable=2):
         """Returns the capacity of two cores, of which the clusters and other programs use so many."""
-        samples = [capacity.Sample(0, 0, 0, 0, 4 << 30), capacity.Sample(1, 2 - own - others, own, waited_s, (4 << 30) - used_bytes)]
-        with mock.patch.multiple(capacity, _cores=lambda: 2.0, _sample=lambda: samples.pop(0)):
+        samples = [capacity.Sample(0, 0, 0, 0, 4 << 30, runnable), capacity.Sample(1, 2 - own - others, own, waited_s, (4 << 30) - used_bytes, runnable)]
+        with mock.patch.multiple(capacity, _cores=lambda: 2.0, _sample=lambda: samples.pop(0)), mock.patch("os.cpu_count", lambda: 2):
             measured = capacity.Capacity()
             measured.measure()
         return measured
@@ -173,6 +173,10 @@ class CapacityTest(unittest.TestCase):
     def test_clusters_keep_a_share_of_a_busy_machine(self):
         self.assertTrue(self.capacity(0.3, others=1.7, waited_s=1).has_room(3, 0))
         self.assertEqual([self.capacity(own, 2 - own, waited_s=1).is_crowded() for own in (0.6, 1.8)], [False, True])
+
+    def test_a_small_share_of_a_saturated_machine_is_no_room(self):
+        measured = self.capacity(0.3, others=1.7, waited_s=1, runnable=20)
+        self.assertEqual((measured.has_room(3, 0), measured.is_crowded()), (False, True))
 
 
 class SharingTest(unittest.TestCase):

@@ -15,6 +15,9 @@ WINDOW_S = 1.0
 SPARE_SHARE = 0.15  # of the cores, for the bursts of restarts
 FAIR_SHARE = 0.35  # of the cores, which the clusters may use even if other programs want all
 SAMPLE_EVERY_S = 0.25
+# Tasks per core that run or wait to. On a saturated machine a cluster gets less CPU than it needs, so its use would look small.
+QUEUE_MAX, QUEUE_CROWDED = 3.0, 6.0
+QUEUE_WEIGHT = 0.2  # of the latest sample in the moving average
 CLUSTER_CORES_MIN = 0.1
 SPARE_BYTES = 512 << 20
 CROWDED_SHARE = 0.7  # of the time, some process waited for a CPU; below overload.BUSY_SHARE
@@ -26,6 +29,7 @@ class Sample(NamedTuple):
     own_s: float  # the CPU time of this process and its descendants
     waited_s: float
     free_bytes: int
+    runnable: int = 0
 
 
 def _cores() -> float:
@@ -58,9 +62,10 @@ def _own_ticks() -> int:
 def _sample() -> Sample:
     usable = {f"cpu{number}" for number in os.sched_getaffinity(0)}
     with open("/proc/stat", encoding="utf-8") as file:
-        ticks = sum(int(fields[4]) + int(fields[5]) for fields in map(str.split, file) if fields[0] in usable)
+        rows = {fields[0]: fields for fields in map(str.split, file)}
+    ticks = sum(int(fields[4]) + int(fields[5]) for name, fields in rows.items() if name in usable)
     per_s = os.sysconf("SC_CLK_TCK")
-    return Sample(time.monotonic(), ticks / per_s, _own_ticks() / per_s, processor_waits_s(), _free_bytes())
+    return Sample(time.monotonic(), ticks / per_s, _own_ticks() / per_s, processor_waits_s(), _free_bytes(), int(rows["procs_running"][1]) - 1)
 
 
 class Capacity:
@@ -71,17 +76,19 @@ class Capacity:
         self.default_jobs = min(CLUSTERS_MAX, max(2, int(CLUSTERS_PER_CORE * self.cores)))
         self._first = _sample()
         self._samples = collections.deque([self._first])
+        self._queue = self._first.runnable / (os.cpu_count() or 1)
 
     def measure(self) -> None:
         if time.monotonic() >= self._samples[-1].at_s + SAMPLE_EVERY_S:
             self._samples.append(_sample())
+            self._queue += QUEUE_WEIGHT * (self._samples[-1].runnable / (os.cpu_count() or 1) - self._queue)
         while len(self._samples) > 2 and self._samples[-1].at_s - self._samples[1].at_s >= WINDOW_S:
             self._samples.popleft()
 
     def has_room(self, running: int, starting: int) -> bool:
         """Returns true if one more cluster fits beside those that run and those that do not load the machine yet."""
         old, new = self._samples[0], self._samples[-1]
-        if new.at_s - old.at_s < WINDOW_S / 2 or self.is_crowded():
+        if new.at_s - old.at_s < WINDOW_S / 2 or self._queue > QUEUE_MAX or self.is_crowded():
             return False
         idle, own = (new.idle_s - old.idle_s) / (new.at_s - old.at_s), self._own_cores()
         cores_each = max(CLUSTER_CORES_MIN, own / max(1, running + starting))
@@ -92,7 +99,8 @@ class Capacity:
     def is_crowded(self) -> bool:
         """Returns true if the clusters contribute to a load that would soon make time limits meaningless."""
         old, new = self._samples[0], self._samples[-1]
-        return new.waited_s - old.waited_s > CROWDED_SHARE * max(WINDOW_S, new.at_s - old.at_s) and self._own_cores() > 2 * FAIR_SHARE * self.cores
+        has_waits = new.waited_s - old.waited_s > CROWDED_SHARE * max(WINDOW_S, new.at_s - old.at_s)
+        return self._queue > QUEUE_CROWDED or (has_waits and self._own_cores() > 2 * FAIR_SHARE * self.cores)
 
     def _own_cores(self) -> float:
         old, new = self._samples[0], self._samples[-1]

@@ -20,6 +20,7 @@ from chaos.worker import Failed, Finished, State, Up, Worker
 
 LOOK_EVERY_S = 0.1
 CLUSTERS_MIN = 2  # of a campaign on any machine, because its longest round only waits
+CLUSTERS_HELD = 2  # start beside the first one, so that their members are up when their programs may start
 RETIRE_EVERY_S = 3.0
 
 
@@ -109,15 +110,16 @@ class Pool:
             return job.began is None
         if not self._is_parallel and job.parts:
             return False  # a service that keeps state outside the cluster cannot move to a new one
-        return job.campaign.open_rounds() > sum(cluster.worker.state in (State.STARTING, State.ASKING) for cluster in self._of(job))
+        return job.campaign.open_rounds() > sum(cluster.worker.state in (State.HELD, State.STARTING, State.ASKING) for cluster in self._of(job))
 
     def _start_cluster(self) -> None:
         job = next(filter(self._wanted, self._jobs), None)
-        if job is None or len(self._clusters) >= self._limit:
+        is_held = self._decides and job is not None and 0 < job.clusters <= CLUSTERS_HELD
+        if job is None or (len(self._clusters) >= self._limit and not is_held):
             return
         starting = sum(cluster.worker.state is State.STARTING or time.monotonic() < cluster.up_at + WINDOW_S for cluster in self._clusters)
         least = CLUSTERS_MIN if job.campaign is not None else 1
-        if len(self._clusters) >= least and not self._capacity.has_room(len(self._clusters) - starting, starting):
+        if len(self._clusters) >= least and not is_held and not self._capacity.has_room(len(self._clusters) - starting, starting):
             return
         job.began = job.began or time.monotonic()
         job.clusters += 1
@@ -128,6 +130,11 @@ class Pool:
             own = job.history.of_cluster(job.clusters)
         seat = job.campaign.seat() if job.campaign is not None else None
         self._clusters.append(_Cluster(job, Worker(job.plan, job.schedule, display, own), seat, own, job.clusters == 1))
+        if not is_held:
+            self._release(self._clusters[-1])
+
+    def _release(self, released: _Cluster) -> None:
+        released.worker.release(self._decides)
         for cluster in self._clusters if len(self._clusters) > 1 else ():
             cluster.has_had_neighbours = True
 
@@ -169,6 +176,10 @@ class Pool:
         elif self._decides and up.is_up:
             self._limit, self._is_parallel = self._capacity.default_jobs, True
         self._decides = False
+        held = [cluster for cluster in self._clusters if cluster.worker.state is State.HELD]
+        for cluster in held if self._is_parallel else ():
+            self._release(cluster)
+        self._abort([] if self._is_parallel else held)
 
     def _deal(self, cluster: _Cluster) -> None:
         campaign, seat = cluster.job.campaign, cluster.seat

@@ -74,7 +74,9 @@ def signal_all(root: int, number: int) -> set[int]:
 def main(channel: socket.socket) -> None:
     if ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) != 0:
         sys.exit("cannot become a subreaper")
-    command, environment = json.load(sys.stdin)
+    if not (orders := sys.stdin.read()):
+        return  # the run was aborted meanwhile
+    command, environment = json.loads(orders)
     first = 0
 
     def reap(*_: object) -> None:

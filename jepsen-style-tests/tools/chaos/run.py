@@ -98,6 +98,9 @@ class Progress:
 class Dealer(Protocol):
     """Connects a run with the others that go on in parallel."""
 
+    def wait_for_start(self) -> bool:
+        """Blocks until the programs may start. Returns true if `up` needs to know what they share."""
+
     def up(self, is_up: bool, shared: str) -> None:
         """Takes the state of the service after its start, and a resource that it would share with other clusters, or ""."""
 
@@ -135,6 +138,7 @@ class Run:
         with contextlib.ExitStack() as stack:
             self._target = stack.enter_context(self._plan.target())
             version = self._target.version()
+            checks_sharing = self._dealer is not None and self._dealer.wait_for_start()
             scenario = self._plan.scenario or Scenario("", "", (), (), {})
             if self._plan.workloads:
                 self._load = stack.enter_context(
@@ -163,7 +167,7 @@ class Run:
                 self._schedule, self._target.faults, self._target.members, self._service.copies, self._clock, self._leaders.now, self, self._plan.versions
             )
             self._nemesis.service = self._service
-            self._play(scenario)
+            self._play(os.path.dirname(os.path.abspath(scenario.path)) if checks_sharing else None)
             seconds = self._clock()
             properties = self._judge_properties(seconds)
             verdicts = self._judge_load()
@@ -203,13 +207,13 @@ class Run:
             "service": self._service.summary,
         }
 
-    def _play(self, scenario: Scenario) -> None:
-        """Blocks until the last fault has been healed and can be judged."""
+    def _play(self, directory: str | None) -> None:
+        """Blocks until the last fault has been healed and can be judged. With the scenario's `directory`, it looks for shared resources."""
         is_up = self._service.wait_until_up(self._display.line)
         if self._dealer is not None:
             self._wait(SHARES_WITHIN_S if self._service.copies else 0)
             is_up &= all(copy.is_running() or copy.spec.restart for copy in self._service.copies)
-            self._dealer.up(is_up, self._service.shared_resource(os.path.dirname(os.path.abspath(scenario.path))))
+            self._dealer.up(is_up, "" if directory is None else self._service.shared_resource(directory))
         self._nemesis.postpone(self._clock())
         while (self._clock() < self._nemesis.end_s or self._advances_late()) and not self._stops_early():
             self._until(min(self._nemesis.end_s, self._clock() + CHECK_EVERY_S))

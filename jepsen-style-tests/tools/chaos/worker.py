@@ -1,5 +1,6 @@
 """A process that carries out one `Run` for the pool. Members and programs must be started by a main thread, so threads would not do."""
 
+import contextlib
 import ctypes
 import dataclasses
 import enum
@@ -47,6 +48,7 @@ class Failed:
 
 
 class State(enum.Enum):
+    HELD = enum.auto()  # its members start, but not its programs
     STARTING = enum.auto()  # until the service is up
     WORKING = enum.auto()
     ASKING = enum.auto()  # for a round
@@ -58,6 +60,9 @@ class _Dealer:
 
     def __init__(self, connection: multiprocessing.connection.Connection):
         self._connection = connection
+
+    def wait_for_start(self) -> bool:
+        return bool(self._connection.recv())
 
     def up(self, is_up: bool, shared: str) -> None:
         self._connection.send(Up(is_up, shared))
@@ -86,16 +91,21 @@ def _main(connection: multiprocessing.connection.Connection, parent: int, plan: 
 
 
 class Worker:
-    """Starts the process at once. It sends `Up`, a `Progress` before each round, and in the end `Finished` or `Failed`."""
+    """Starts the process at once. After `release` it sends `Up`, a `Progress` before each round, and in the end `Finished` or `Failed`."""
 
     def __init__(self, plan: Plan, schedule: Schedule, display: Display, history: History):
-        self.state = State.STARTING
+        self.state = State.HELD
         context = multiprocessing.get_context("fork")
         self.connection, theirs = context.Pipe()
         sys.stdout.flush()
         self._process = context.Process(target=_main, args=(theirs, os.getpid(), plan, schedule, display, history))
         self._process.start()
         theirs.close()
+
+    def release(self, checks_sharing: bool) -> None:
+        """Lets the programs start."""
+        self.state = State.STARTING
+        self._send(checks_sharing)
 
     def receive(self) -> Up | Progress | Finished | Failed:
         """Blocks until the next message."""
@@ -109,7 +119,11 @@ class Worker:
     def deal(self, dealt: Round | None) -> None:
         """Answers a `Progress`."""
         self.state = State.ENDING if dealt is None else State.WORKING
-        self.connection.send(dealt)
+        self._send(dealt)
+
+    def _send(self, message: Round | bool | None) -> None:
+        with contextlib.suppress(OSError):  # `receive` reports the exit
+            self.connection.send(message)
 
     def abort(self) -> None:
         """Makes the process remove its cluster and exit, without a result."""
