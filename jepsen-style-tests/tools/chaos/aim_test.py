@@ -162,7 +162,7 @@ class RoundsTest(unittest.TestCase):
     def test_the_history_is_compacted_while_a_cache_is_disconnected(self):
         _, away, compact, *_ = self.drawn("no-compaction-recovery", 1)
         self.assertEqual((away.kind, compact.kind), ("disconnect-program", "compact"))
-        self.assertTrue(away.at_s < compact.at_s < away.end_s and away.members[0].startswith("router"))
+        self.assertTrue(away.at_s < compact.at_s < away.end_s and away.members[0].startswith("router") and away.past_changes)
 
     def test_a_short_run_keeps_time_for_random_faults(self):
         self.assertIn("kill", [fault.kind for fault in self.drawn("unfenced-write", 1, ["kill", "pause-program", "cut-program", "kill-program"], 30)])

@@ -252,6 +252,8 @@ class Nemesis:
         if fault.past_lease and (is_over := self._lease_outlived(fault, hit)):
             self._lease_wait = began_s, is_over
             text += ", for longer than a lease"
+        elif fault.past_changes and self.service is not None:
+            self._lease_wait = began_s, self.service.has_missed_changes()
         elif is_aimed:
             self.postpone(self._clock() - began_s)
         self._settles |= fault.settle

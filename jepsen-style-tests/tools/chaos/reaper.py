@@ -19,7 +19,7 @@ import sys
 import time
 
 PR_SET_CHILD_SUBREAPER = 36
-SIGNAL_WITHIN_S = 10.0
+SIGNAL_WITHIN_S = 60.0  # a process stops only when it next gets a CPU
 NOT_RUNNING = "TtZD"  # the parent of a stopped vfork child stays in state D
 
 

@@ -30,6 +30,7 @@ class Fault:
     """`members` are names, or "leader", "follower1", ..., "leading-copy": those are decided when it happens. With `past_lease`, a
     fault first lasts until the service's leases have expired, and then for `for_s`. With `settle`, the next round waits until the
     service has outlived its leases without faults. Time limits apply only once the service is back, or `grace_s` after the heal.
+    With `past_changes`, it first lasts until the caches have missed changes of each kind.
 
     With `before` or `after`, the fault waits for a request of that name, and hits the one of `members` that sends it. With `changed`,
     only a request that changes the store counts. `restart` first restarts the members, so that they repeat their first requests."""
@@ -47,6 +48,7 @@ class Fault:
     after: str = ""
     changed: bool = False
     restart: bool = False
+    past_changes: bool = False
 
     @property
     def request(self) -> str:
@@ -93,6 +95,7 @@ class Fault:
                 str(fields.get("after", "")),
                 bool(fields.get("changed", False)),
                 bool(fields.get("restart", False)),
+                bool(fields.get("past_changes", False)),
             )
         except (KeyError, TypeError, ValueError) as error:
             raise ValueError(f"{kind.name}: needs at_s and for_s, in seconds ({error!r})") from None

@@ -100,9 +100,11 @@ def service_rounds(seed: int, scenario: Scenario, kinds: Collection[str], member
         *(_round(f"{kind} a member that is in use", Fault(kind, 0, FOR_S, (USED_MEMBER,), past_lease=True)) for kind in ("partition", "pause")),
     ]
     has_readers = any(isinstance(wanted, OF_COPIES) for wanted in scenario.properties)
-    away = Fault("disconnect-program", 0, FOR_S + 1, (STANDBY_COPIES,) if has_standbys and not has_readers else _half(dice, scenario))
+    has_cache = any(isinstance(wanted, Cache) for wanted in scenario.properties)
+    absent = (STANDBY_COPIES,) if has_standbys and not has_readers else _half(dice, scenario)
+    away = Fault("disconnect-program", 0, FOR_S + 1, absent, past_changes=has_cache)
     connections = [
-        _round("disconnect copies", Fault("disconnect-program", 0, FOR_S, _half(dice, scenario))),
+        _round("disconnect copies", Fault("disconnect-program", 0, FOR_S, _half(dice, scenario), past_changes=has_cache)),
         *then(LEADING_COPY, _round("compact while copies are disconnected", away, Fault("compact", FOR_S, 0.5, (LEADER,)))),
     ]
     # A client can use several members at once, for example one for its watch and one for its lease.
@@ -119,7 +121,7 @@ def service_rounds(seed: int, scenario: Scenario, kinds: Collection[str], member
         _round(f"stop the store for {LONG_OUTAGE_S:g} s", Fault("kill", 0, LONG_OUTAGE_S, tuple(members), grace_s=SLOW_RETURN_S), is_last=True),
         _round("let connections die silently", Fault("blackhole-program", 0, BLACKHOLE_S, silenced, grace_s=SLOW_RETURN_S), is_last=True),
     ]
-    needs_connections = not leaders or any(isinstance(wanted, Cache) for wanted in scenario.properties)
+    needs_connections = not leaders or has_cache
     rounds = [*leases[:leaders], *connections, *minorities, *leases[leaders:]] if needs_connections else [*leases, *minorities, *connections]
     return _possible([*rounds, *machines, *lasts], kinds) if scenario.programs else []
 
@@ -147,7 +149,8 @@ def request_rounds(steps: Sequence[Step], scenario: Scenario, kinds: Collection[
     for step in steps:
         name = f"{step.pattern} of {step.program}" + ("" if step.recurs else " after a restart")
         after = Fault("", 0, SHORTEST_S, copies[step.program], after=step.pattern, changed=step.changed, restart=not step.recurs)
-        pause = dataclasses.replace(after, kind="pause-program", past_lease=True)
+        has_cache = any(isinstance(wanted, Cache) and wanted.program == step.program for wanted in scenario.properties)
+        pause = dataclasses.replace(after, kind="pause-program", past_lease=True, past_changes=has_cache)
         faults = {}
         if step.changed and (step.recurs or step.is_watched):
             faults["pause before"] = dataclasses.replace(pause, before=step.pattern, after="", changed=False)
