@@ -333,7 +333,11 @@
   BUG(kReplayedExitsAreEarly, 303, "a new controller takes the deployments before its start for a crash loop", "unit test: jepsen-style-tests/simulator/tests/rollout_deployment_test.cc") \
   BUG(kLastInstanceNotSpared, 304, "the last instance replaces one that has exited with the version", "deployment-rules: spread") \
   BUG(kOldestInstanceNeverTried, 305, "a stage only takes the newest instances, however soon they are recycled", "unit test: jepsen-style-tests/simulator/tests/rollout_deployment_test.cc") \
-  BUG(kDeploymentsUseUpTheWait, 306, "a stage stops if deployments interrupt its bake twice", "unit test: jepsen-style-tests/simulator/tests/rollout_deployment_test.cc")
+  BUG(kDeploymentsUseUpTheWait, 306, "a stage stops if deployments interrupt its bake twice", "unit test: jepsen-style-tests/simulator/tests/rollout_deployment_test.cc") \
+  /* Terms, recoveries and failing saves in the Raft library. */ \
+  BUG(kSubmitOutlivesTerm, 307, "a command of SubmitInTerm is retried in a later term", "unit test: jepsen-style-tests/simulator/library/simulate_test.cc") \
+  BUG(kRecoveryReusesIndexes, 308, "a recovered cluster continues with the next index of its log", "unit test: jepsen-style-tests/simulator/library/simulate_test.cc") \
+  BUG(kUnsavedLogGrows, 309, "a member whose saves fail accepts entries without a limit", "unit test: jepsen-style-tests/simulator/library/simulate_test.cc")
 // clang-format on
 
 namespace conclave {

@@ -105,9 +105,11 @@ void Member::Stop() {
   waiting_.clear();
 }
 
-void Member::Submit(std::string_view command, Reply<Result> reply) {
+void Member::Submit(std::string_view command, std::optional<Term> term, Reply<Result> reply) {
+  if (term && !(core().leading() && core().term() == *term)) return reply(ErrorValues().not_leader);
+  if (SEEDED_BUG(kSubmitOutlivesTerm)) term.reset();
   if (replica_->flow().IsOverloaded()) return reply(ErrorValues().too_many_requests);
-  Propose({.body = command}, {}, std::move(reply));
+  Propose({.body = command}, {.only_in_term = term}, std::move(reply));
 }
 
 void Member::AwaitRead(server::ReadGate::Done reply) {

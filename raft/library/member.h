@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -38,7 +39,7 @@ class Member : private server::ReplicaOwner, private UserMachine::Observer {
   void Stop();
 
   // These implement the functions of Node.
-  void Submit(std::string_view command, Reply<Result> reply);
+  void Submit(std::string_view command, std::optional<Term> term, Reply<Result> reply);
   // Runs `query` and then the reply on the apply executor.
   void Read(bool linearizable, Task query, Reply<absl::Status> reply);
   void Snapshot(Reply<SnapshotSaver::Result> reply);

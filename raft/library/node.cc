@@ -7,6 +7,7 @@
 #include <exception>
 #include <future>
 #include <mutex>
+#include <optional>
 #include <random>
 #include <set>
 #include <thread>
@@ -147,7 +148,9 @@ class Node::Impl {
   }
 
   // Submits a command whose result goes to `done` on the apply thread, unless it returns an error.
-  absl::Status Submit(std::string_view command, std::function<void(Result)> done) {
+  absl::Status Submit(std::string_view command, std::optional<Term> term,
+                      std::function<void(Result)> done) {
+    if (absl::Status status = CheckSize(command); !status.ok()) return status;
     const size_t weight = command.size() + kCallbackBytes;
     if (pending_bytes_.fetch_add(weight) + weight > kPendingBytesMax) {
       pending_bytes_ -= weight;
@@ -160,8 +163,8 @@ class Node::Impl {
       });
     };
     const bool posted =
-        Post([this, text = std::string(command), deliver = std::move(deliver)]() mutable {
-          member_->Submit(text, Reply<Result>(std::move(deliver)));
+        Post([this, text = std::string(command), term, deliver = std::move(deliver)]() mutable {
+          member_->Submit(text, term, Reply<Result>(std::move(deliver)));
         });
     if (posted) return absl::OkStatus();
     pending_bytes_ -= weight;
@@ -188,6 +191,12 @@ class Node::Impl {
     if (!OnApplyThread()) return Await<T>(std::move(request));
     return absl::FailedPreconditionError(
         "this call would block the apply thread; use Submit with a callback, or another thread");
+  }
+
+  Result Submit(std::string_view command, std::optional<Term> term) {
+    if (absl::Status status = CheckSize(command); !status.ok()) return status;
+    return Call<Result>(
+        [&](Reply<Result> reply) { member_->Submit(command, term, std::move(reply)); });
   }
 
   absl::Status Read(bool linearizable, const std::function<void()>& query) {
@@ -349,14 +358,20 @@ Node::~Node() { Stop(); }
 void Node::Stop() { impl_->Stop(); }
 
 absl::StatusOr<std::string> Node::Submit(std::string_view command) {
-  if (absl::Status status = CheckSize(command); !status.ok()) return status;
-  return impl_->Call<Result>(
-      [&](Reply<Result> reply) { impl_->member().Submit(command, std::move(reply)); });
+  return impl_->Submit(command, std::nullopt);
 }
 
 absl::Status Node::Submit(std::string_view command, std::function<void(Result)> done) {
-  if (absl::Status status = CheckSize(command); !status.ok()) return status;
-  return impl_->Submit(command, std::move(done));
+  return impl_->Submit(command, std::nullopt, std::move(done));
+}
+
+absl::StatusOr<std::string> Node::SubmitInTerm(uint64_t term, std::string_view command) {
+  return impl_->Submit(command, Term(term));
+}
+
+absl::Status Node::SubmitInTerm(uint64_t term, std::string_view command,
+                                std::function<void(Result)> done) {
+  return impl_->Submit(command, Term(term), std::move(done));
 }
 
 absl::Status Node::Read(const std::function<void()>& query) {

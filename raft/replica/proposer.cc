@@ -175,7 +175,7 @@ void Proposer::OnRefused(uint64_t request_id, Request& request, raft::RejectReas
 }
 
 void Proposer::Requeue(uint64_t request_id, Request& request) {
-  if (request.only_in_term) {
+  if (request.only_in_term && request.is_control) {
     Fail(request_id, options_.errors.not_leader);
     return;
   }

@@ -49,7 +49,7 @@ class Proposer {
     Bytes payload = {};
     bool is_control = false;  // StateMachine::IsControl
     // If set, only the leader of this term proposes it. It fails with not_leader instead of being
-    // forwarded or retried.
+    // forwarded. A control command is not retried either, and a write only within that term.
     std::optional<raft::Term> only_in_term = std::nullopt;
     // A configuration change, which waits while another one is in progress.
     std::vector<raft::MemberChange> changes = {};

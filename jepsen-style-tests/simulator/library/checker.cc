@@ -60,10 +60,10 @@ Checker::Checker(const Subject& subject, uint64_t seed)
       reference_(subject.create()),
       history_{{.digest = subject.digest(*reference_)}} {}
 
-std::string Checker::NewCommand() {
+std::string Checker::NewCommand(std::optional<raft::Term> term) {
   std::string number;
   PutFixed64(number, commands_.size());
-  commands_.push_back({subject_.command(random_)});
+  commands_.push_back({subject_.command(random_), term});
   return number;
 }
 
@@ -74,7 +74,8 @@ void Checker::OnResult(std::string_view submitted, const absl::StatusOr<std::str
       Fail("a command was acknowledged without its result: " + Quote(command.text));
     }
     acknowledged_ = std::max(acknowledged_, command.position);
-  } else if (absl::IsUnavailable(result.status()) || absl::IsResourceExhausted(result.status())) {
+  } else if (absl::IsUnavailable(result.status()) || absl::IsResourceExhausted(result.status()) ||
+             absl::IsFailedPrecondition(result.status())) {
     command.rejected = true;
     if (command.position != 0)
       FailAt(command.position, "an applied command was reported as rejected");
@@ -182,17 +183,20 @@ void Checker::FailAt(size_t position, std::string_view cause, std::string_view d
   Fail(fmt::format("{}\n  {}{}", cause, place, difference));
 }
 
-CheckedMachine::CheckedMachine(Checker* checker, std::function<void()> on_apply)
+CheckedMachine::CheckedMachine(Checker* checker,
+                               std::function<std::optional<raft::Term>()> on_apply)
     : checker_(checker), on_apply_(std::move(on_apply)), user_(checker->subject_.create()) {}
 
 std::string CheckedMachine::Apply(uint64_t index, std::string_view submitted) {
   if (!checker_->failure().empty()) return {};
-  on_apply_();
+  const std::optional<raft::Term> term = on_apply_();
   const uint64_t command = ByteReader(submitted).Fixed64();
   if (++position_ > checker_->applied()) checker_->Extend(index, command);
   const Checker::Step& step = checker_->history_[position_];
   if (step.index != index || step.command != command)
     checker_->FailAt(position_, "members apply different commands");
+  if (term && checker_->commands_[command].term.value_or(*term) != *term)
+    checker_->FailAt(position_, "a command of SubmitInTerm was applied in another term");
   const std::string difference = checker_->ApplyAndCompare(*user_, position_);
   if (!difference.empty()) {
     checker_->FailIfDifferent(

@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <random>
 #include <string>
 #include <string_view>
@@ -23,8 +24,8 @@ class Checker {
  public:
   Checker(const Subject& subject, uint64_t seed);
 
-  // Generates a command, and returns the bytes to submit for it.
-  std::string NewCommand();
+  // Generates a command, and returns the bytes to submit for it, in `term` if that is set.
+  std::string NewCommand(std::optional<raft::Term> term);
   // Checks the outcome that a client received for these bytes.
   void OnResult(std::string_view submitted, const absl::StatusOr<std::string>& result);
   // Applies all commands to a new state machine, and checks that nothing differs.
@@ -48,7 +49,8 @@ class Checker {
 
   struct Command {
     std::string text;
-    size_t position = 0;  // in history_, or 0
+    std::optional<raft::Term> term;  // of SubmitInTerm
+    size_t position = 0;             // in history_, or 0
     bool rejected = false;
   };
   struct Step {
@@ -82,8 +84,8 @@ class Checker {
 // One process's copy of the user's state machine.
 class CheckedMachine : public raft::StateMachine {
  public:
-  // Calls `on_apply` for each command.
-  CheckedMachine(Checker* checker, std::function<void()> on_apply);
+  // Calls `on_apply` for each command. It returns the term of the command's entry, if known.
+  CheckedMachine(Checker* checker, std::function<std::optional<raft::Term>()> on_apply);
 
   std::string Apply(uint64_t index, std::string_view submitted) override;
   absl::Status Save(std::ostream& out) const override;
@@ -95,7 +97,7 @@ class CheckedMachine : public raft::StateMachine {
 
  private:
   Checker* const checker_;
-  const std::function<void()> on_apply_;
+  const std::function<std::optional<raft::Term>()> on_apply_;
   const std::unique_ptr<raft::StateMachine> user_;
   size_t position_ = 0;
   bool restored_ = false;

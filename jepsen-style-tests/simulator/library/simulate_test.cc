@@ -161,7 +161,8 @@ TEST(SimulateTest, FindsTheMutantsOfTheLibrary) {
       {SeededBug::kVoterBeforeRestore, "votes before it has restored"},
       {SeededBug::kFounderDoesNotListen, "starts beside its cluster"},
       {SeededBug::kEarlierDataIgnored, "waiting for a second cluster to stop"},
-      {SeededBug::kAppliedIndexForgotten, "shows an older state"}};
+      {SeededBug::kAppliedIndexForgotten, "shows an older state"},
+      {SeededBug::kSubmitOutlivesTerm, "was applied in another term"}};
   for (const auto& [mutant, failure] : mutants) {
     const WithSeededBug seeded(mutant);
     EXPECT_THAT(Outcome(Variant::kCorrect), HasSubstr(failure));

@@ -67,6 +67,7 @@ Machine& World::AddMachine(uint64_t listed) {
       checker_->Fail(std::string(line));
   };
   machine.options.on_leader_ready = [this, &machine](uint64_t term) {
+    machine.process->ready_term = raft::Term(term);
     if (machine.member().machine().applied().position.term.value() >= term) return;
     checker_->Fail("on_leader_ready ran before the leader had caught up");
   };
@@ -121,7 +122,11 @@ absl::Status World::Recover(Machine& machine) {
 
 absl::Status World::Start(Machine& machine) {
   Process& process = Boot(machine);
-  process.state.emplace(checker_, [&] { process.apply.Spend(machine.apply_time); });
+  process.state.emplace(checker_, [&] {
+    process.apply.Spend(machine.apply_time);
+    if (process.member == nullptr) return std::optional<raft::Term>();
+    return std::optional(process.member->machine().applied().position.term);
+  });
   absl::Status status = process.storage.Open(process.host, Purpose::kStart);
   if (status.ok()) status = process.storage.snapshot->Restore(*process.state);
   Note(fmt::format("starting member {}: {}", machine.id(), status.ToString()));
@@ -156,11 +161,16 @@ void World::SendRequest(Machine& machine) {
                            Reply<absl::Status>([](const absl::Status&) {}));
     });
   }
-  process.lane.Deliver([this, &process, command = checker_->NewCommand()] {
-    process.member->Submit(command,
-                           Reply<Member::Result>([this, command](const Member::Result& result) {
-                             checker_->OnResult(command, result);
-                           }));
+  const std::optional<raft::Term> term = random_.OneIn(2) ? process.ready_term : std::nullopt;
+  const std::string command = checker_->NewCommand(term);
+  const auto check = [this, &process, term, command](const Member::Result& result) {
+    checker_->OnResult(command, result);
+    if (!absl::IsFailedPrecondition(result.status()) || !process.member->serving()) return;
+    if (process.member->core().leading() && process.member->core().term() == term)
+      checker_->Fail("the leader of a term rejected a command of SubmitInTerm");
+  };
+  process.lane.Deliver([&process, term, command, check] {
+    process.member->Submit(command, term, Reply<Member::Result>(check));
   });
 }
 

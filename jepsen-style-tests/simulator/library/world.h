@@ -39,7 +39,8 @@ struct Process {
   raft::library::Host host;
   raft::library::Storage storage;
   std::optional<CheckedMachine> state;
-  std::unique_ptr<Member> member;  // null until it has started
+  std::unique_ptr<Member> member;        // null until it has started
+  std::optional<raft::Term> ready_term;  // of the last on_leader_ready, even if that term is over
 };
 
 struct Machine {
@@ -74,7 +75,8 @@ class World {
   // Ends the process, if there is one. A power loss also drops or tears unsynced writes.
   void Kill(Machine& machine, bool power_loss = false);
 
-  // Sends a command, or sometimes a read, to a running member.
+  // Sends a command, or sometimes a read, to a running member. A member that has led sends half of
+  // its commands with SubmitInTerm.
   void SendRequest(Machine& machine);
   void Run(Duration time);
   // Runs until `condition` holds, and fails if that takes too long.

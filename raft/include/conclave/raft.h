@@ -112,7 +112,7 @@ struct Options {
   // snapshot's size, so that the cost per command does not grow with the state. At most 10,000.
   uint64_t snapshot_log_percent = 0;
   // Runs when this member leads `term`, and has applied all commands of earlier leaders.
-  // on_leader_change reports the end of its leadership.
+  // on_leader_change reports the end of its leadership, but late, so use Node::SubmitInTerm.
   std::function<void(uint64_t term)> on_leader_ready = nullptr;
   // Encrypts and authenticates all connections. <conclave/raft_tls.h> provides the value.
   std::shared_ptr<const Security> security = nullptr;
@@ -194,6 +194,13 @@ class Node {
   // commands or 256 MiB may be pending, and those may be applied in any order.
   absl::Status Submit(std::string_view command,
                       std::function<void(absl::StatusOr<std::string>)> done);
+
+  // Like Submit, for work that only the leader does. Pass the term of on_leader_ready. The command
+  // is applied before on_leader_ready runs for any later term, or never. The result is
+  // FailedPrecondition if this member does not lead `term`, and the command then had no effect.
+  absl::StatusOr<std::string> SubmitInTerm(uint64_t term, std::string_view command);
+  absl::Status SubmitInTerm(uint64_t term, std::string_view command,
+                            std::function<void(absl::StatusOr<std::string>)> done);
 
   // Runs `query` on the apply thread once the state contains every command that was acknowledged
   // before this call, on any member. Blocks until it has run. After an error it does not run.
