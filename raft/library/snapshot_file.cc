@@ -115,6 +115,16 @@ std::string EncodeHeader(const SnapshotHeader& header) {
 
 }  // namespace
 
+StateWriter ViewOf(const StateMachine& machine) {
+  try {
+    return machine.SaveInBackground();
+  } catch (...) {  // tidy: allow(exceptions) the user's
+    return [thrown = std::current_exception()](std::ostream&) -> absl::Status {
+      std::rethrow_exception(thrown);
+    };
+  }
+}
+
 // Serialization libraries throw when their stream fails.
 absl::Status WriteState(const StateWriter& state, std::ostream& out) {
   try {

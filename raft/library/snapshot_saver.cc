@@ -74,7 +74,7 @@ void SnapshotSaver::CreateFile() {
 void SnapshotSaver::CaptureState() {
   if (!job_->file.ok()) return;
   job_->header = machine_->applied();
-  job_->view = machine_->user().SaveInBackground();
+  job_->view = ViewOf(machine_->user());
   if (job_->view) return;
   const auto save = [this](std::ostream& out) { return machine_->user().Save(out); };
   job_->written = SnapshotFile::Write(**job_->file, job_->header, save, cancelled_);
