@@ -14,6 +14,8 @@ namespace {
 
 constexpr int kRedialPeriods = 4;  // for which a founder listens
 constexpr size_t kCallersMax = 64;
+// Exceeds the time in which a question fails if the address does not connect or does not answer.
+constexpr Duration kSilenceMax = Seconds(7);
 
 // Collects the tables of other members.
 class Survey {
@@ -41,13 +43,15 @@ class Survey {
   }
 
   // Waits for every member, because only one of them may know that this member has started before.
-  Replies Finish(absl::FunctionRef<bool(const Replies&)> sufficient) {
-    const Instant deadline = listen_until_ + host_.options->request_timeout;
+  Replies Finish(Duration timeout, absl::FunctionRef<bool(const Replies&)> sufficient) {
+    const Instant deadline = listen_until_ + timeout;
     const auto done = [&] {
       return host_.main->Now() >= listen_until_ && replies_.size() == asked_.size() &&
              sufficient(replies_);
     };
     while (!done() && host_.main->Now() < deadline) host_.run_main();
+    for (const std::string& address : asked_)
+      replies_.try_emplace(address, absl::DeadlineExceededError("no response"));
     return replies_;
   }
 
@@ -119,7 +123,8 @@ Addresses AddressesOf(const Options& options, const MemberTable& table) {
 }
 
 Replies AskMembers(const Host& host, const Addresses& members) {
-  return Survey(host, members).Finish([](const Replies&) { return true; });
+  const Duration timeout = std::max<Duration>(host.options->request_timeout, kSilenceMax);
+  return Survey(host, members).Finish(timeout, [](const Replies&) { return true; });
 }
 
 absl::StatusOr<MemberTable> FindCluster(const Host& host, bool may_found) {
@@ -131,8 +136,9 @@ absl::StatusOr<MemberTable> FindCluster(const Host& host, bool may_found) {
   }
   // A member that is asked right after AddMember may not have received it yet.
   const auto expects = [&](const auto& reply) { return Expects(reply.second, options); };
-  const Replies replies = survey.Finish(
-      [&](const Replies& so_far) { return !options.join || std::ranges::any_of(so_far, expects); });
+  const Replies replies = survey.Finish(options.request_timeout, [&](const Replies& so_far) {
+    return !options.join || std::ranges::any_of(so_far, expects);
+  });
   absl::StatusOr<MemberTable> table = ClusterFrom(replies, options);
   // A founder may have voted before any member recorded its start.
   if (table.ok() && table->founders.contains(NodeId(options.id)) && !may_found)

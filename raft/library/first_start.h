@@ -15,7 +15,8 @@ using Replies = std::map<std::string, absl::StatusOr<MemberTable>>;  // by addre
 // Returns Options::members, and the other members of `table`.
 Addresses AddressesOf(const Options& options, const MemberTable& table = {});
 
-// Asks the other `members` for their tables, until all have answered or failed.
+// Asks the other `members` for their tables, until all have answered or failed. A member that
+// stays silent gets DeadlineExceeded, after several seconds even if request_timeout is shorter.
 Replies AskMembers(const Host& host, const Addresses& members);
 
 // Returns the table of this member's cluster, of which it is a founder only if `may_found`. Returns

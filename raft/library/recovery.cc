@@ -48,10 +48,11 @@ absl::StatusOr<uint64_t> RecoverCluster(const Host& host, Storage& storage) {
   }
   for (const auto& [address, theirs] : AskMembers(host, AddressesOf(options, table))) {
     if (!theirs.ok() && !absl::IsUnavailable(theirs.status())) {
-      return absl::FailedPreconditionError(fmt::format(
-          "cannot recover member {}: a member may be running at {}, which accepts connections "
-          "({}); stop it, or give that member an unused address in Options::members",
-          options.id, address, MessageOf(theirs.status())));
+      return absl::FailedPreconditionError(
+          fmt::format("cannot recover member {}: a member may be running at {}, which does not "
+                      "refuse connections "
+                      "({}); stop it, or give that member an unused address in Options::members",
+                      options.id, address, MessageOf(theirs.status())));
     }
     if (!theirs.ok() || theirs->founders != table.founders) continue;
     return absl::FailedPreconditionError(
