@@ -131,7 +131,8 @@ class Node::Impl {
   absl::Status Start(StateMachine* user) {
     return WithNetwork([this, user] {
       absl::Status status = storage_->Open(host_, Purpose::kStart);
-      if (status.ok()) status = RunOn(*apply_, [&] { return storage_->snapshot->Restore(*user); });
+      if (status.ok())
+        status = RunOn(*apply_, [&] { return library::LoadState(host_, *storage_, *user); });
       if (!status.ok()) return status;
       member_ = std::make_unique<library::Member>(host_, storage_.get(), user);
       loop_->RunTurn(Duration::zero());  // updates Now, so that the election timeout starts here

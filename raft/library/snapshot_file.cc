@@ -125,6 +125,11 @@ StateWriter ViewOf(const StateMachine& machine) {
   }
 }
 
+StateWriter WriterOf(const StateMachine& machine) {
+  if (StateWriter view = ViewOf(machine)) return view;
+  return [&machine](std::ostream& out) { return machine.Save(out); };
+}
+
 // Serialization libraries throw when their stream fails.
 absl::Status WriteState(const StateWriter& state, std::ostream& out) {
   try {

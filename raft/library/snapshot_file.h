@@ -26,6 +26,8 @@ using StateWriter = std::function<absl::Status(std::ostream& out)>;
 
 // Returns the result of SaveInBackground. If that throws, returns a view that throws the exception.
 StateWriter ViewOf(const StateMachine& machine);
+// Returns that view, or else a function that calls Save.
+StateWriter WriterOf(const StateMachine& machine);
 // Calls `state`, and returns its exception as Aborted.
 absl::Status WriteState(const StateWriter& state, std::ostream& out);
 

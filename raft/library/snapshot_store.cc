@@ -141,10 +141,15 @@ absl::StatusOr<SnapshotFile::Shared> SnapshotStore::Commit(
 }
 
 absl::StatusOr<SnapshotFile::Shared> SnapshotStore::Save(const SnapshotHeader& header,
-                                                         const StateWriter& state) {
+                                                         const StateWriter& state, bool installed) {
   const absl::StatusOr<std::unique_ptr<File>> file = BeginSave();
   if (!file.ok()) return file.status();
-  return Commit(FinishSave(SnapshotFile::Write(**file, header, state, /*cancelled=*/false)));
+  const absl::StatusOr<SnapshotFile::Shared> saved =
+      FinishSave(SnapshotFile::Write(**file, header, state, /*cancelled=*/false));
+  if (!saved.ok() || !installed) return Commit(saved);
+  absl::Status status = (*saved)->MarkInstalled();
+  status.Update((*saved)->file().Sync());
+  return Commit(status.ok() ? saved : status);
 }
 
 std::unique_ptr<server::OutgoingSnapshot> SnapshotStore::Send(SnapshotFile::Shared snapshot,

@@ -30,8 +30,9 @@ class SnapshotStore {
   // Makes `saved` the current snapshot, unless that is newer, and returns the current one. If
   // `saved` is an error, removes the file.
   absl::StatusOr<SnapshotFile::Shared> Commit(const absl::StatusOr<SnapshotFile::Shared>& saved);
-  // Runs all three steps.
-  absl::StatusOr<SnapshotFile::Shared> Save(const SnapshotHeader& header, const StateWriter& state);
+  // Runs all three steps. An `installed` snapshot replaces a log that ends before it.
+  absl::StatusOr<SnapshotFile::Shared> Save(const SnapshotHeader& header, const StateWriter& state,
+                                            bool installed = false);
 
   // Returns the sender of a snapshot, whose Read calls `corrupt` if the file is unusable. Any
   // thread; does not block.

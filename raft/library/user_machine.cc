@@ -27,6 +27,28 @@ T ParsedOrDie(absl::StatusOr<T> parsed, const Entry& entry) {
 
 }  // namespace
 
+std::optional<Envelope> ApplyTo(raft::StateMachine& user, SnapshotHeader& applied,
+                                const Entry& entry, std::string& result) {
+  CHECK(entry.index == applied.position.index.Next());
+  applied.position.index = entry.index;
+  applied.position.term = entry.term;
+  if (entry.kind == EntryKind::kNoop) return std::nullopt;
+  std::string_view payload = entry.payload.view();
+  if (entry.kind == EntryKind::kConfiguration) {
+    const ConfigurationEntry change = ParsedOrDie(DecodeConfigurationEntry(payload), entry);
+    applied.position.configuration = EncodeConfiguration(change.configuration);
+    payload = change.context;
+    if (payload.empty()) return std::nullopt;
+  }
+  const Envelope command = ParsedOrDie(DecodeEnvelope(payload), entry);
+  if (command.kind == Envelope::Kind::kUser) {
+    result = user.Apply(entry.index.value(), command.body);
+  } else {
+    applied.table.Apply(command);
+  }
+  return command;
+}
+
 UserMachine::UserMachine(const Host& host, raft::StateMachine* user, Storage* storage,
                          Observer* observer)
     : host_(host),
@@ -120,28 +142,13 @@ bool UserMachine::TakeEntry(Entry& entry) {
 }
 
 void UserMachine::ApplyEntry(const Entry& entry, Batch& batch) {
-  CHECK(entry.index == applied_.position.index.Next());
-  applied_.position.index = entry.index;
-  applied_.position.term = entry.term;
   batch.bytes += EntryBytes(entry);
-  if (entry.kind == EntryKind::kNoop) return;
-  std::string_view payload = entry.payload.view();
-  if (entry.kind == EntryKind::kConfiguration) {
-    const ConfigurationEntry change = ParsedOrDie(DecodeConfigurationEntry(payload), entry);
-    applied_.position.configuration = EncodeConfiguration(change.configuration);
-    payload = change.context;
-    if (payload.empty()) return;
-  }
-  const Envelope command = ParsedOrDie(DecodeEnvelope(payload), entry);
   std::string result;
-  if (command.kind == Envelope::Kind::kUser) {
-    result = user_->Apply(entry.index.value(), command.body);
-  } else {
-    applied_.table.Apply(command);
-    batch.table = applied_.table;
-  }
-  if (command.proposer.value() == host_.options->id)
-    batch.results.emplace_back(command.request_id, std::move(result));
+  const std::optional<Envelope> command = ApplyTo(*user_, applied_, entry, result);
+  if (!command) return;
+  if (command->kind != Envelope::Kind::kUser) batch.table = applied_.table;
+  if (command->proposer.value() == host_.options->id)
+    batch.results.emplace_back(command->request_id, std::move(result));
 }
 
 void UserMachine::OnApplied(Batch batch) {

@@ -24,6 +24,11 @@
 
 namespace conclave::raft::library {
 
+// Applies the entry after `applied` to `user` or to the member table. Returns its envelope, if it
+// has one, and sets `result` for a command of the user. Apply executor.
+std::optional<Envelope> ApplyTo(raft::StateMachine& user, SnapshotHeader& applied,
+                                const Entry& entry, std::string& result);
+
 class UserMachine : public server::StateMachine {
  public:
   // Called on the main event loop.

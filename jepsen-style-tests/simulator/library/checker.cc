@@ -14,6 +14,8 @@ namespace conclave::sim::library {
 
 namespace {
 
+using raft::library::WriterOf;
+
 constexpr size_t kQuotedBytesMax = 160;
 constexpr std::string_view kNotDeterministic =
     "Apply or the digest is not deterministic; look for clocks, random numbers, addresses, "
@@ -44,12 +46,6 @@ std::string RestoreAndCompare(const Subject& subject, raft::StateMachine& machin
     return "\n  Restore threw " + Quote(thrown.what());
   }
   return Difference("digest", digest, subject.digest(machine));
-}
-
-// Returns the function that the library would save `machine` with.
-Writer WriterOf(const raft::StateMachine& machine) {
-  if (Writer view = machine.SaveInBackground()) return view;
-  return [&machine](std::ostream& out) { return machine.Save(out); };
 }
 
 }  // namespace

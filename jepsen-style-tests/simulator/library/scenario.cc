@@ -7,6 +7,7 @@
 #include <optional>
 #include <set>
 #include <tuple>
+#include <utility>
 #include <vector>
 #include "jepsen-style-tests/simulator/world/partition.h"
 
@@ -153,6 +154,15 @@ class Scenario {
     std::vector<Machine*> lost = world_.Running();
     Machine& survivor = *lost.back();
     lost.pop_back();
+    // The others reach later terms and indexes. Their restarts drop the pending commands.
+    for (int restart = 0; restart < 2; ++restart) {
+      KillAll(/*power_loss=*/false);
+      for (Machine* machine : lost) Must(world_.Start(*machine));
+      Leader();
+      world_.Run(Milliseconds(50));
+    }
+    const raft::Term lost_term = Leader().member().core().term();
+    const raft::LogIndex lost_index = Leader().member().core().last_index();
     KillAll(/*power_loss=*/true);
     const bool wiped = random_.OneIn(2);
     if (wiped) {
@@ -166,6 +176,15 @@ class Scenario {
     Must(world_.Recover(survivor));
     world_.Kill(survivor, /*power_loss=*/true);
     Must(world_.Start(survivor));
+    if (random_.OneIn(2)) {  // before the log has followed the raised index
+      world_.Kill(survivor, /*power_loss=*/true);
+      Must(world_.Start(survivor));
+    }
+    const raft::Core& core = survivor.member().core();
+    // Soon after an earlier recovery, quick elections may have outrun the clock's seconds.
+    const bool again = std::exchange(recovered_, true);
+    world_.Expect((core.term() > lost_term || again) && core.last_index() > lost_index,
+                  "a recovered cluster reuses terms or indexes");
     for (Machine* machine : lost) world_.Start(*machine).IgnoreError();
     AwaitOutOfService("former members to stop", lost);
     for (Machine* machine : lost) Retire(*machine);
@@ -337,6 +356,7 @@ class Scenario {
   World& world_;
   const Checker& checker_;
   Random& random_;
+  bool recovered_ = false;
   std::set<uint64_t> retired_;                                     // never started again
   std::set<uint64_t> doomed_;                                      // about to lose power
   const std::shared_ptr<int> changes_ = std::make_shared<int>(0);  // pending

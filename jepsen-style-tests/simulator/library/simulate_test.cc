@@ -162,7 +162,8 @@ TEST(SimulateTest, FindsTheMutantsOfTheLibrary) {
       {SeededBug::kFounderDoesNotListen, "starts beside its cluster"},
       {SeededBug::kEarlierDataIgnored, "waiting for a second cluster to stop"},
       {SeededBug::kAppliedIndexForgotten, "shows an older state"},
-      {SeededBug::kSubmitOutlivesTerm, "was applied in another term"}};
+      {SeededBug::kSubmitOutlivesTerm, "was applied in another term"},
+      {SeededBug::kRecoveryReusesIndexes, "reuses terms or indexes"}};
   for (const auto& [mutant, failure] : mutants) {
     const WithSeededBug seeded(mutant);
     EXPECT_THAT(Outcome(Variant::kCorrect), HasSubstr(failure));

@@ -128,7 +128,7 @@ absl::Status World::Start(Machine& machine) {
     return std::optional(process.member->machine().applied().position.term);
   });
   absl::Status status = process.storage.Open(process.host, Purpose::kStart);
-  if (status.ok()) status = process.storage.snapshot->Restore(*process.state);
+  if (status.ok()) status = LoadState(process.host, process.storage, *process.state);
   Note(fmt::format("starting member {}: {}", machine.id(), status.ToString()));
   if (!status.ok()) return status;
   process.member = std::make_unique<Member>(process.host, &process.storage, &*process.state);

@@ -167,7 +167,9 @@ class Node {
   // Makes this stopped member the only one of its cluster, after the majority is lost for good. It
   // keeps all commands in its log, and those that only other members had are lost. The directory
   // may also hold just a copy of any member's file `snapshot`. Returns the last index that it kept,
-  // NotFound if there is no data, and FailedPrecondition while another member runs.
+  // NotFound if there is no data, and FailedPrecondition while another member may be running. Terms
+  // and indexes then jump past all earlier ones, to the clock's seconds and microseconds. For
+  // this the next Start saves a snapshot, and returns the error if that fails.
   static absl::StatusOr<uint64_t> Recover(Options options);
 
   // Restores the latest snapshot into `machine`, which must be in its initial state and outlive the
