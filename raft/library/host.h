@@ -56,6 +56,7 @@ struct Host {
   // The seed, and the limits that Options does not have.
   server::ReplicaOptions replica = {.snapshot_source = {.held_back_bytes_floor = 64 << 20}};
   WalOptions wal = {};
+  uint64_t unsaved_step_bytes_min = 64 << 20;  // see SnapshotSaver::Overrun
 };
 
 }  // namespace conclave::raft::library

@@ -19,6 +19,8 @@ namespace conclave::raft::library {
 namespace {
 
 constexpr Duration kTickInterval = Milliseconds(50);
+constexpr char kLogFull[] =
+    "this member's log is full, because it cannot save a snapshot; fix the error in Options::log";
 
 server::ReplicaOptions ReplicaOptionsOf(const Host& host) {
   const Options& options = *host.options;
@@ -109,6 +111,7 @@ void Member::Submit(std::string_view command, std::optional<Term> term, Reply<Re
   if (term && !(core().leading() && core().term() == *term)) return reply(ErrorValues().not_leader);
   if (SEEDED_BUG(kSubmitOutlivesTerm)) term.reset();
   if (replica_->flow().IsOverloaded()) return reply(ErrorValues().too_many_requests);
+  if (log_full_) return reply(absl::ResourceExhaustedError(kLogFull));
   Propose({.body = command}, {.only_in_term = term}, std::move(reply));
 }
 
@@ -275,6 +278,23 @@ void Member::Tick() {
   }
   promotion_.Observe(host_.main->Now(), replica_->core().commit());
   if (leader_ == id_) PromoteNewMember();
+  saver_.Tick();
+  LimitUnsavedLog();
+}
+
+void Member::LimitUnsavedLog() {
+  using enum SnapshotSaver::Overrun;
+  const bool full = saver_.overrun() >= (core().leading() ? kLeaderStops : kFollowerStops);
+  if (std::exchange(log_full_, full) != full) {
+    replica_->flow().SetLogFull(full);
+    host_.Log(full ? "the log is full: accepting no commands until this member has a new snapshot"
+                   : "the log is no longer full");
+  }
+  if (!core().leading() || !IsUnfitToLead() || host_.main->Now() < next_hand_over_) return;
+  next_hand_over_ = host_.main->Now() + 2 * options_.election_timeout;
+  replica_->HandOverIf([commit = core().commit()](const server::HealthReport& peer) {
+    return peer.last_index >= commit;
+  });
 }
 
 void Member::PromoteNewMember() {

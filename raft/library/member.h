@@ -60,6 +60,7 @@ class Member : private server::ReplicaOwner, private UserMachine::Observer {
   void OnRoleChange(const RoleChange& change) override { SetLeader(change.leader); }
   void OnSnapshotProgress(std::string_view line) override { host_.Log(line); }
   void OnWarning(std::string_view line) override { host_.Log(line); }
+  bool IsUnfitToLead() const override { return saver_.overrun() != SnapshotSaver::Overrun::kNone; }
   void OnResult(uint64_t request_id, std::string result) override;
   void OnTableChanged() override;
   void OnApplied(const Entry& last, size_t bytes) override;
@@ -73,6 +74,8 @@ class Member : private server::ReplicaOwner, private UserMachine::Observer {
   // Proposes a command of this member's own, unless another one is pending.
   void ProposeOwn(const Envelope& envelope, server::Proposer::Command command);
   void Tick();
+  // Bounds the log of a member whose saves fail.
+  void LimitUnsavedLog();
   void PromoteNewMember();
   void SetLeader(NodeId leader);
   void OnRemoved();
@@ -104,8 +107,10 @@ class Member : private server::ReplicaOwner, private UserMachine::Observer {
   server::PromotionRule promotion_;
   LoggedMembers logged_;
   NodeId leader_;
-  Term ready_term_;       // as of the last on_leader_ready
-  absl::Status serving_;  // or the error of each request
+  Term ready_term_;         // as of the last on_leader_ready
+  absl::Status serving_;    // or the error of each request
+  Instant next_hand_over_;  // the earliest attempt
+  bool log_full_ = false;
   bool removed_ = false;
   bool superseded_ = false;
   bool contradicted_ = false;

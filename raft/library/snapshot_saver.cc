@@ -1,9 +1,17 @@
 #include "raft/library/snapshot_saver.h"
 
+#include <algorithm>
 #include <iterator>
 #include <utility>
+#include "base/seeded_bug.h"
 
 namespace conclave::raft::library {
+
+namespace {
+
+constexpr int kRetryTimeouts = 3;
+
+}  // namespace
 
 SnapshotSaver::SnapshotSaver(const Host& host, UserMachine* machine, SnapshotStore* store,
                              std::function<void(const Result&)> finished)
@@ -19,7 +27,26 @@ void SnapshotSaver::OnApplied(LogIndex index, size_t bytes) {
 
 void SnapshotSaver::OnRestored(LogIndex index) {
   applied_ = counted_from_ = index;
-  bytes_ = 0;
+  bytes_ = unsaved_bytes_ = 0;
+  failed_at_.reset();
+}
+
+SnapshotSaver::Overrun SnapshotSaver::overrun() const {
+  if (!failed_at_ || SEEDED_BUG(kUnsavedLogGrows)) return Overrun::kNone;
+  const uint64_t half_step = std::max(
+      {host_.options->snapshot_every_bytes, ProportionalBytes(), host_.unsaved_step_bytes_min / 2});
+  return std::min(static_cast<Overrun>((unsaved_bytes_ + bytes_) / half_step / 2),
+                  Overrun::kFollowerStops);
+}
+
+void SnapshotSaver::Tick() {
+  if (job_ != nullptr || overrun() == Overrun::kNone) return;
+  if (host_.main->Now() - *failed_at_ < kRetryTimeouts * host_.options->election_timeout) return;
+  Save(Reply<Result>([](const Result&) {}));
+}
+
+uint64_t SnapshotSaver::ProportionalBytes() const {
+  return machine_->snapshot().size() * host_.options->snapshot_log_percent / 100;
 }
 
 void SnapshotSaver::Save(Reply<Result> reply) {
@@ -38,13 +65,13 @@ bool SnapshotSaver::IsDue() const {
   };
   return (reached(applied_ - counted_from_, options.snapshot_every) ||
           reached(bytes_, options.snapshot_every_bytes)) &&
-         reached(bytes_, machine_->snapshot().size() * options.snapshot_log_percent / 100);
+         reached(bytes_, ProportionalBytes());
 }
 
 void SnapshotSaver::StartIfWanted() {
   if (job_ != nullptr || (waiting_.empty() && !IsDue())) return;
   counted_from_ = applied_;
-  bytes_ = 0;
+  unsaved_bytes_ += std::exchange(bytes_, 0);
   job_ = std::make_unique<Job>();
   job_->replies.swap(waiting_);
   RunStep(0);
@@ -92,7 +119,12 @@ void SnapshotSaver::Commit() { job_->saved = store_->Commit(job_->saved); }
 
 void SnapshotSaver::Finish() {
   const std::unique_ptr<Job> job = std::move(job_);
-  if (job->saved.ok()) machine_->SetSnapshot(*job->saved);
+  failed_at_ = host_.main->Now();
+  if (job->saved.ok()) {
+    machine_->SetSnapshot(*job->saved);
+    unsaved_bytes_ = 0;
+    failed_at_.reset();
+  }
   const Result result =
       job->saved.ok() ? Result((*job->saved)->index().value()) : job->saved.status();
   finished_(result);

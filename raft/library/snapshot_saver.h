@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <vector>
 #include "raft/library/host.h"
 #include "raft/library/reply.h"
@@ -20,6 +21,11 @@ class SnapshotSaver {
  public:
   using Result = absl::StatusOr<uint64_t>;  // the snapshot's index
 
+  // What the log in memory requires of a member whose last save has failed. Each step takes twice
+  // the bytes between two snapshots. Followers stop last, so that they still commit the leader's
+  // entries if the saves of all members fail.
+  enum class Overrun { kNone, kHandOver, kLeaderStops, kFollowerStops };
+
   // Calls `finished` after each save. Nothing is owned.
   SnapshotSaver(const Host& host, UserMachine* machine, SnapshotStore* store,
                 std::function<void(const Result&)> finished);
@@ -30,6 +36,9 @@ class SnapshotSaver {
   void OnRestored(LogIndex index);
   // Saves now, or after the save in progress.
   void Save(Reply<Result> reply);
+  Overrun overrun() const;
+  // Retries a failed save during an overrun, when entries may no longer arrive to make one due.
+  void Tick();
   // Aborts the save in progress, for a member that stops.
   void Cancel() { cancelled_ = true; }
 
@@ -44,6 +53,8 @@ class SnapshotSaver {
     std::vector<Reply<Result>> replies;
   };
 
+  // Returns the bytes of log that Options::snapshot_log_percent asks for.
+  uint64_t ProportionalBytes() const;
   bool IsDue() const;
   void StartIfWanted();
   void RunStep(size_t step);
@@ -60,6 +71,8 @@ class SnapshotSaver {
   LogIndex applied_;
   LogIndex counted_from_;
   uint64_t bytes_ = 0;                  // applied after counted_from_
+  uint64_t unsaved_bytes_ = 0;          // applied after the snapshot, up to counted_from_
+  std::optional<Instant> failed_at_;    // unless a snapshot has followed
   std::vector<Reply<Result>> waiting_;  // for the next save
   std::unique_ptr<Job> job_;
   std::atomic<bool> cancelled_ = false;

@@ -47,6 +47,7 @@ void FlowControl::WithholdPriority(std::vector<raft::Message>& messages) const {
 
 size_t FlowControl::Room() const {
   if (rebuilding_()) return SIZE_MAX;
+  if (log_full_) return 0;
   const bool leading = core_->leading();
   const size_t limit = leading ? 2 * options_.window_bytes : options_.follower_bytes_max;
   if (backlog_->bytes() < limit) return limit - backlog_->bytes();
@@ -114,7 +115,7 @@ void FlowControl::DeferWrites(raft::Message& message) {
     }
   }
   if (writes.proposals.empty()) return;
-  if (deferred_bytes_ < options_.deferred_bytes_max) {
+  if (deferred_bytes_ < options_.deferred_bytes_max && !log_full_) {
     SIM_REACHED("stages.flow.writes_deferred");
     deferred_bytes_ += bytes;
     deferred_.push_back({{message.from, message.to, message.term, std::move(writes)}, bytes});

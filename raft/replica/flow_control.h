@@ -44,6 +44,9 @@ class FlowControl {
   // Returns true if this member must reject every command of its clients.
   bool IsOverloaded() const { return backlog_->bytes() > options_.backlog_bytes_max; }
 
+  // While the log is full, a leader rejects forwarded writes, and a follower defers entries.
+  void SetLogFull(bool full) { log_full_ = full; }
+
   // Returns true, once per leader_stall_max, while this leader's engine stalls the whole cluster.
   // Must be called in every drain.
   bool HasStalledTheCluster(Instant now);
@@ -82,6 +85,7 @@ class FlowControl {
   const std::function<bool()> rebuilding_;
   std::deque<Deferred> deferred_;
   size_t deferred_bytes_ = 0;
+  bool log_full_ = false;
   raft::LogIndex applied_;  // as of the last HasStalledTheCluster
   Instant stalled_since_;
 };

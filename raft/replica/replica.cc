@@ -137,12 +137,17 @@ void Replica::AskAboutDisks(Duration stalled_after, LogWatchdog::Answer done) {
 
 // If all members are stuck in the same entries, a successor would stall the cluster too.
 void Replica::OnApplyStalled() {
-  const auto hand_over = [this, term = core_.term()](const HealthAnswers& answers) {
+  HandOverIf([this](const HealthReport& peer) {
+    return peer.applied > core_.applied() && peer.backlog_bytes <= backlog_.bytes() / 2;
+  });
+}
+
+void Replica::HandOverIf(std::function<bool(const HealthReport&)> better) {
+  const auto hand_over = [this, better = std::move(better),
+                          term = core_.term()](const HealthAnswers& answers) {
     for (const auto& [peer, answer] : answers) {
-      const bool is_ahead =
-          !answer.report || (answer.report->can_lead && answer.report->applied > core_.applied() &&
-                             answer.report->backlog_bytes <= backlog_.bytes() / 2);
-      if (is_ahead && core_.term() == term) return stage_.Transfer(peer);
+      const bool suits = !answer.report || (answer.report->can_lead && better(*answer.report));
+      if (suits && core_.term() == term) return stage_.Transfer(peer);
     }
   };
   health_.Ask({.peers = health_.OtherVoters(), .timeout = election_timeout_}, hand_over);

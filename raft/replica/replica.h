@@ -103,9 +103,12 @@ class Replica : private RaftStageOwner {
   void InstallSnapshot(const raft::LogStart& start);
   // Starts a leadership transfer without waiting for its outcome.
   void Transfer(raft::NodeId target) { stage_.Transfer(target); }
+  // Asks the other voters, and transfers the leadership to one that can lead and is `better`.
+  void HandOverIf(std::function<bool(const HealthReport&)> better);
 
   const raft::Core& core() const { return core_; }
   const FlowControl& flow() const { return flow_; }
+  FlowControl& flow() { return flow_; }
   Proposer& proposer() { return proposer_; }
   ReadGate& reads() { return reads_; }
   LeadershipTransfer& transfer() { return transfer_; }

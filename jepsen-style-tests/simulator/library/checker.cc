@@ -179,9 +179,12 @@ void Checker::FailAt(size_t position, std::string_view cause, std::string_view d
   Fail(fmt::format("{}\n  {}{}", cause, place, difference));
 }
 
-CheckedMachine::CheckedMachine(Checker* checker,
+CheckedMachine::CheckedMachine(Checker* checker, const bool* saves_fail,
                                std::function<std::optional<raft::Term>()> on_apply)
-    : checker_(checker), on_apply_(std::move(on_apply)), user_(checker->subject_.create()) {}
+    : checker_(checker),
+      saves_fail_(saves_fail),
+      on_apply_(std::move(on_apply)),
+      user_(checker->subject_.create()) {}
 
 std::string CheckedMachine::Apply(uint64_t index, std::string_view submitted) {
   if (!checker_->failure().empty()) return {};
@@ -211,6 +214,7 @@ absl::Status CheckedMachine::Save(std::ostream& out) const {
 }
 
 std::function<absl::Status(std::ostream&)> CheckedMachine::SaveInBackground() const {
+  if (*saves_fail_) return [](std::ostream&) { return absl::AbortedError(kInjectedFailure); };
   auto view = user_->SaveInBackground();
   if (!view) return nullptr;
   return [position = position_, view = std::move(view)](std::ostream& out) {

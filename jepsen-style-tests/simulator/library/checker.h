@@ -20,6 +20,8 @@ namespace conclave::sim::library {
 using Subject = raft::Simulation<raft::StateMachine>;
 using Writer = raft::library::StateWriter;
 
+inline constexpr char kInjectedFailure[] = "injected failure";
+
 class Checker {
  public:
   Checker(const Subject& subject, uint64_t seed);
@@ -85,7 +87,9 @@ class Checker {
 class CheckedMachine : public raft::StateMachine {
  public:
   // Calls `on_apply` for each command. It returns the term of the command's entry, if known.
-  CheckedMachine(Checker* checker, std::function<std::optional<raft::Term>()> on_apply);
+  // Saves fail while `saves_fail` is set.
+  CheckedMachine(Checker* checker, const bool* saves_fail,
+                 std::function<std::optional<raft::Term>()> on_apply);
 
   std::string Apply(uint64_t index, std::string_view submitted) override;
   absl::Status Save(std::ostream& out) const override;
@@ -97,6 +101,7 @@ class CheckedMachine : public raft::StateMachine {
 
  private:
   Checker* const checker_;
+  const bool* const saves_fail_;
   const std::function<std::optional<raft::Term>()> on_apply_;
   const std::unique_ptr<raft::StateMachine> user_;
   size_t position_ = 0;

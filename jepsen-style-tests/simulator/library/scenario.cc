@@ -27,7 +27,7 @@ class Scenario {
     constexpr Episode kEpisodes[] = {&Scenario::SlowFollower,    &Scenario::FullFollower,
                                      &Scenario::CorruptSnapshot, &Scenario::SlowRestore,
                                      &Scenario::RestartAlone,    &Scenario::WipeFounder,
-                                     &Scenario::LoseMajority};
+                                     &Scenario::LoseMajority,    &Scenario::FailingSaves};
     Repair();
     for (int round = 0; round < 4; ++round) {
       (this->*(round % 2 == 0 ? &Scenario::RandomFaults
@@ -105,6 +105,40 @@ class Scenario {
     full.disk.SetOptions({.faults_under = random_.OneIn(4) ? "data" : "data/snapshot"});
     full.disk.SetFull(full.disk_was_full = true);
     ExpectServiceWithout(full);
+  }
+
+  // The saves of one member fail, or those of all.
+  void FailingSaves() {
+    const std::vector<Machine*> all = world_.Running();
+    Machine& leader = Leader();
+    const raft::Term term = leader.member().core().term();
+    const std::vector<Machine*> failing =
+        random_.OneIn(3) ? all : std::vector{random_.OneIn(2) ? &leader : &Any()};
+    for (Machine* machine : failing) machine->saves_fail = true;
+    // The three steps of an overrun, the tail before them, and the entries under way.
+    const uint64_t every = leader.options.snapshot_every;
+    const uint64_t log_max = 7 * every + kHeldEntriesMax + 20;
+    const size_t before = checker_.acknowledged();
+    for (uint64_t sent = 0; sent < 2 * log_max; sent += 10) {
+      Load(10);
+      ExpectLogsBelow(log_max, failing);
+    }
+    const bool leader_fails_alone = failing == std::vector{&leader};
+    if (failing == all) {
+      world_.Expect(checker_.acknowledged() > before + every, "failed saves stop writes early");
+    } else if (leader_fails_alone) {
+      world_.Await("a leader that can save", [&] { return &Leader() != &leader; });
+    } else {
+      world_.Expect(Leader().member().core().term() == term, "a follower's saves depose a leader");
+    }
+    if (failing == all) {
+      for (Machine* machine : failing) machine->saves_fail = false;
+    }
+    const size_t goal = checker_.acknowledged() + every;
+    world_.Await("writes after failed saves", [&] {
+      Load(10);
+      return checker_.acknowledged() > goal;
+    });
   }
 
   void CorruptSnapshot() {
@@ -216,13 +250,19 @@ class Scenario {
     const size_t goal = checker_.acknowledged() + log_max;
     world_.Await("the healthy members to serve", [&] {
       Load(20);
-      for (const Machine* machine : world_.Running()) {
-        const raft::CoreStatus log = machine->member().core().Status();
-        world_.Expect(machine->disk.full() || log.last_index < log.first_index + log_max,
-                      fmt::format("the log of member {} exceeds its bound", machine->id()));
-      }
+      std::vector<Machine*> saving = world_.Running();
+      std::erase_if(saving, [](const Machine* machine) { return machine->disk.full(); });
+      ExpectLogsBelow(log_max, saving);
       return checker_.acknowledged() > goal;
     });
+  }
+
+  void ExpectLogsBelow(uint64_t entries, const std::vector<Machine*>& machines) {
+    for (const Machine* machine : machines) {
+      const raft::CoreStatus log = machine->member().core().Status();
+      world_.Expect(log.last_index < log.first_index + entries,
+                    fmt::format("the log of member {} exceeds its bound", machine->id()));
+    }
   }
 
   void AwaitOutOfService(const std::string& what, const std::vector<Machine*>& machines) {
@@ -286,6 +326,7 @@ class Scenario {
     for (uint64_t id = 1; id <= world_.machines(); ++id) {
       Machine& machine = world_.machine(id);
       machine.apply_time = {};
+      machine.saves_fail = false;
       if (doomed_.erase(id) > 0 || machine.disk.full()) world_.Kill(machine, /*power_loss=*/true);
       machine.disk.SetFull(false);
     }

@@ -163,7 +163,8 @@ TEST(SimulateTest, FindsTheMutantsOfTheLibrary) {
       {SeededBug::kEarlierDataIgnored, "waiting for a second cluster to stop"},
       {SeededBug::kAppliedIndexForgotten, "shows an older state"},
       {SeededBug::kSubmitOutlivesTerm, "was applied in another term"},
-      {SeededBug::kRecoveryReusesIndexes, "reuses terms or indexes"}};
+      {SeededBug::kRecoveryReusesIndexes, "reuses terms or indexes"},
+      {SeededBug::kUnsavedLogGrows, "the log of member"}};
   for (const auto& [mutant, failure] : mutants) {
     const WithSeededBug seeded(mutant);
     EXPECT_THAT(Outcome(Variant::kCorrect), HasSubstr(failure));

@@ -58,12 +58,14 @@ Machine& World::AddMachine(uint64_t listed) {
                      .election_timeout = std::chrono::milliseconds(300),
                      .request_timeout = std::chrono::seconds(1),
                      .snapshot_every = snapshot_every_,
+                     .snapshot_every_bytes = snapshot_every_ * kEntryBytes,
                      .create_if_missing = false};
   for (uint64_t member = 1; member <= listed; ++member)
     machine.options.members[member] = std::to_string(member);
   machine.options.log = [this, &machine](std::string_view line) {
     Note(fmt::format("member {}: {}", machine.id(), line));
-    if (line.starts_with("cannot save") && !machine.disk_was_full)
+    if (line.starts_with("cannot save") && !machine.disk_was_full &&
+        !line.ends_with(kInjectedFailure))
       checker_->Fail(std::string(line));
   };
   machine.options.on_leader_ready = [this, &machine](uint64_t term) {
@@ -104,7 +106,8 @@ Process& World::Boot(Machine& machine) {
                   .fs = &machine.disk,
                   .network = process.links.get(),
                   .run_main = [this] { Run(Milliseconds(5)); },
-                  .replica = SmallLimits(random_.Next())};
+                  .replica = SmallLimits(random_.Next()),
+                  .unsaved_step_bytes_min = 0};
   process.host.wal.segment_bytes = process.host.wal.reserve_bytes = 4096;
   return process;
 }
@@ -122,7 +125,7 @@ absl::Status World::Recover(Machine& machine) {
 
 absl::Status World::Start(Machine& machine) {
   Process& process = Boot(machine);
-  process.state.emplace(checker_, [&] {
+  process.state.emplace(checker_, &machine.saves_fail, [&] {
     process.apply.Spend(machine.apply_time);
     if (process.member == nullptr) return std::optional<raft::Term>();
     return std::optional(process.member->machine().applied().position.term);

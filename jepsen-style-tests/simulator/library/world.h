@@ -52,7 +52,8 @@ struct Machine {
 
   raft::Options options;
   SimDisk disk;
-  Duration apply_time{};       // of each command
+  Duration apply_time{};  // of each command
+  bool saves_fail = false;
   bool disk_was_full = false;  // during this process
   std::unique_ptr<Process> process;
 };
