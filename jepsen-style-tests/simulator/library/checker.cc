@@ -3,52 +3,12 @@
 #include <fmt/format.h>
 #include <algorithm>
 #include <exception>
-#include <locale>
-#include <sstream>
 #include <utility>
-#include "absl/strings/escaping.h"
 #include "base/coding.h"
-#include "base/text.h"
 
 namespace conclave::sim::library {
 
-namespace {
-
 using raft::library::WriterOf;
-
-constexpr size_t kQuotedBytesMax = 160;
-constexpr std::string_view kNotDeterministic =
-    "Apply or the digest is not deterministic; look for clocks, random numbers, addresses, "
-    "unordered containers and global variables";
-
-std::string Quote(std::string_view text, size_t from = 0) {
-  return fmt::format("{}\"{}\"{}", from > 0 ? "..." : "",
-                     absl::CHexEscape(ToAbsl(text.substr(from, kQuotedBytesMax))),
-                     text.size() > from + kQuotedBytesMax ? "..." : "");
-}
-
-// Returns both texts around their first difference, or an empty string if they are equal.
-std::string Difference(std::string_view what, std::string_view expected, std::string_view found) {
-  if (expected == found) return {};
-  const size_t equal = std::ranges::mismatch(expected, found).in1 - expected.begin();
-  const size_t from = equal - std::min(equal, kQuotedBytesMax / 2);
-  return fmt::format("\n  expected {0}: {1}\n    actual {0}: {2}", what, Quote(expected, from),
-                     Quote(found, from));
-}
-
-// Returns how the restored state differs from `digest`, or an empty string.
-std::string RestoreAndCompare(const Subject& subject, raft::StateMachine& machine, std::istream& in,
-                              std::string_view digest) {
-  try {
-    const absl::Status status = machine.Restore(in);
-    if (!status.ok()) return "\n  Restore returned " + Quote(status.ToString());
-  } catch (const std::exception& thrown) {
-    return "\n  Restore threw " + Quote(thrown.what());
-  }
-  return Difference("digest", digest, subject.digest(machine));
-}
-
-}  // namespace
 
 Checker::Checker(const Subject& subject, uint64_t seed)
     : subject_(subject),
@@ -120,11 +80,7 @@ std::string Checker::ApplyAndCompare(raft::StateMachine& machine, size_t positio
 
 std::string Checker::CopyAndCompare(const Writer& save, raft::StateMachine& target,
                                     size_t position) {
-  std::stringstream snapshot;
-  snapshot.imbue(std::locale::classic());
-  const absl::Status saved = raft::library::WriteState(save, snapshot);
-  if (!saved.ok()) return "\n  Save failed: " + Quote(saved.ToString());
-  return RestoreAndCompare(subject_, target, snapshot, history_[position].digest);
+  return SavedState(save).RestoreAndCompare(subject_, target, history_[position].digest);
 }
 
 std::unique_ptr<raft::StateMachine> Checker::StateAt(size_t position) {
@@ -140,8 +96,7 @@ void Checker::CheckSnapshots() {
       FailIfDifferent(at, "Save changes the state, or Apply is not deterministic",
                       ApplyAndCompare(*source, at));
     const std::unique_ptr<raft::StateMachine> copy = subject_.create();
-    FailIfDifferent(at, "Save and Restore do not reproduce the state",
-                    CopyAndCompare(WriterOf(*source), *copy, at));
+    FailIfDifferent(at, kNotReproduced, CopyAndCompare(WriterOf(*source), *copy, at));
     if (!failure_.empty()) return;
     FailIfDifferent(at, "Restore does not rebuild all that Save reads",
                     CopyAndCompare(WriterOf(*copy), *subject_.create(), at));
@@ -151,13 +106,27 @@ void Checker::CheckSnapshots() {
 void Checker::CheckRestore(size_t from, size_t to) {
   if (!failure_.empty()) return;
   const std::unique_ptr<raft::StateMachine> lagging = StateAt(from);
-  const Writer view = lagging->SaveInBackground();
-  FailIfDifferent(to,
-                  fmt::format("Restore keeps a part of the state after command {}; clear it", from),
-                  CopyAndCompare(WriterOf(*StateAt(to)), *lagging, to));
+  const Writer view = raft::library::ViewOf(*lagging);
+  const std::unique_ptr<raft::StateMachine> source = StateAt(to);
+  FailIfStateDiffers(to, kRestoreKeeps, CopyAndCompare(WriterOf(*source), *lagging, to));
   if (!view) return;
-  FailIfDifferent(from, "the view of SaveInBackground changes with the state, here in Restore",
-                  CopyAndCompare(view, *subject_.create(), from));
+  FailIfStateDiffers(from, "the view of SaveInBackground changes with the state, here in Restore",
+                     CopyAndCompare(view, *subject_.create(), from));
+}
+
+void Checker::CheckView(size_t taken, size_t written) {
+  if (!failure_.empty()) return;
+  std::vector<LoggedCommand> commands;
+  for (size_t position = 1; position <= written; ++position)
+    commands.push_back({history_[position].index, commands_[history_[position].command].text});
+  Fail(BlameForChangedView(subject_, commands, taken));
+}
+
+void Checker::FailIfStateDiffers(size_t position, std::string_view cause,
+                                 std::string_view difference) {
+  if (difference.empty()) return;
+  Replay();
+  Fail(fmt::format("{}{}{}", cause, InState(position), difference));
 }
 
 void Checker::FailIfDifferent(size_t position, std::string_view cause,
@@ -172,11 +141,9 @@ void Checker::Fail(const std::string& failure) {
 }
 
 void Checker::FailAt(size_t position, std::string_view cause, std::string_view difference) {
-  const std::string place = position == 0
-                                ? "in the initial state"
-                                : fmt::format("at command {}: {}", position,
-                                              Quote(commands_[history_[position].command].text));
-  Fail(fmt::format("{}\n  {}{}", cause, place, difference));
+  const std::string place =
+      position == 0 ? InState(0) : AtCommand(position, commands_[history_[position].command].text);
+  Fail(fmt::format("{}{}{}", cause, place, difference));
 }
 
 CheckedMachine::CheckedMachine(Checker* checker, const bool* saves_fail,
@@ -200,42 +167,46 @@ std::string CheckedMachine::Apply(uint64_t index, std::string_view submitted) {
   if (!difference.empty()) {
     checker_->FailIfDifferent(
         position_,
-        restored_ ? "a restored state behaves differently from a replayed one; look for a field "
-                    "that Save omits or changes, or that Restore does not reset, and for addresses "
-                    "and unordered containers"
+        restored_ ? std::string(kRestoredDiffers)
                   : fmt::format("{}, or for a Save that changes the state", kNotDeterministic),
         difference);
   }
   return step.result;
 }
 
+// A snapshot begins with the position of its state, and the position at which it was written.
 absl::Status CheckedMachine::Save(std::ostream& out) const {
-  return user_->Save(out << position_ << ' ');
+  return user_->Save(out << position_ << ' ' << position_ << ' ');
 }
 
 std::function<absl::Status(std::ostream&)> CheckedMachine::SaveInBackground() const {
   if (*saves_fail_) return [](std::ostream&) { return absl::AbortedError(kInjectedFailure); };
   auto view = user_->SaveInBackground();
   if (!view) return nullptr;
-  return [position = position_, view = std::move(view)](std::ostream& out) {
-    return view(out << position << ' ');
+  return [this, position = position_, view = std::move(view)](std::ostream& out) {
+    return view(out << position << ' ' << position_ << ' ');
   };
 }
 
 absl::Status CheckedMachine::Restore(std::istream& in) {
   const size_t from = position_;
-  (in >> position_).get();
+  size_t written_at = 0;
+  (in >> position_ >> written_at).get();
   restored_ = true;
-  const std::string difference =
-      RestoreAndCompare(checker_->subject_, *user_, in, checker_->history_.at(position_).digest);
+  std::string difference = RestoreFrom(in, *user_);
+  if (difference.empty()) {
+    difference = Difference("digest", checker_->history_.at(position_).digest,
+                            checker_->subject_.digest(*user_));
+  }
   if (difference.empty()) return absl::OkStatus();
   // These name the more likely causes.
   checker_->CheckSnapshots();
+  checker_->CheckView(position_, written_at);
   checker_->CheckRestore(from, position_);
-  checker_->FailAt(position_,
-                   "a snapshot restores another state; look for a view that later commands change, "
-                   "or for a seek on the stream",
-                   difference);
+  checker_->FailIfStateDiffers(position_,
+                               "a snapshot restores another state; look for a view that Restore "
+                               "changes, or a field that it does not reset",
+                               difference);
   return absl::OkStatus();
 }
 

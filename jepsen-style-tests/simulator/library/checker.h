@@ -12,13 +12,9 @@
 #include <string>
 #include <string_view>
 #include <vector>
-#include "conclave/raft_testing.h"
-#include "raft/library/snapshot_file.h"
+#include "jepsen-style-tests/simulator/library/machine_checks.h"
 
 namespace conclave::sim::library {
-
-using Subject = raft::Simulation<raft::StateMachine>;
-using Writer = raft::library::StateWriter;
 
 inline constexpr char kInjectedFailure[] = "injected failure";
 
@@ -36,6 +32,8 @@ class Checker {
   void CheckSnapshots();
   // Checks a Restore that replaces the state after `from` commands with that after `to`.
   void CheckRestore(size_t from, size_t to);
+  // Checks a view that is taken after `taken` commands, and written after `written`.
+  void CheckView(size_t taken, size_t written);
 
   // Records a failure, unless there is an earlier one.
   void Fail(const std::string& failure);
@@ -71,6 +69,8 @@ class Checker {
   std::string CopyAndCompare(const Writer& save, raft::StateMachine& target, size_t position);
   std::unique_ptr<raft::StateMachine> StateAt(size_t position);
   void FailIfDifferent(size_t position, std::string_view cause, std::string_view difference);
+  // Like FailIfDifferent, if the command at `position` is not to blame.
+  void FailIfStateDiffers(size_t position, std::string_view cause, std::string_view difference);
   void FailAt(size_t position, std::string_view cause, std::string_view difference = "");
 
   const Subject& subject_;

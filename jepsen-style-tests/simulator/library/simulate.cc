@@ -8,6 +8,7 @@
 #include "absl/cleanup/cleanup.h"
 #include "base/check.h"
 #include "conclave/raft_testing.h"
+#include "jepsen-style-tests/simulator/library/long_history.h"
 #include "jepsen-style-tests/simulator/library/scenario.h"
 
 namespace conclave::raft {
@@ -17,8 +18,6 @@ namespace {
 using sim::library::Checker;
 using WallClock = std::chrono::steady_clock;
 
-constexpr size_t kEventsShown = 12;
-
 // A seed that has passed. It is replayed when even a clock that counts seconds has moved.
 struct Passed {
   std::unique_ptr<Checker> checker;
@@ -26,15 +25,10 @@ struct Passed {
   WallClock::time_point replay_at = WallClock::now() + std::chrono::seconds(1);
 };
 
-absl::Status Report(const Checker& checker, uint64_t seed,
-                    const std::deque<std::string>& events = {}) {
-  if (checker.failure().empty()) return absl::OkStatus();
-  std::string report = fmt::format("seed {0}: {1}\nTo repeat it, set .first_seed = {0}, .seeds = 1",
-                                   seed, checker.failure());
-  if (!events.empty()) report += "\nLast events:";
-  for (size_t i = events.size() - std::min(events.size(), kEventsShown); i < events.size(); ++i)
-    report += "\n  " + events[i];
-  return absl::InternalError(report);
+absl::Status Report(const std::string& failure, uint64_t seed) {
+  if (failure.empty()) return absl::OkStatus();
+  return absl::InternalError(
+      fmt::format("seed {0}: {1}\nTo repeat it, set .first_seed = {0}, .seeds = 1", seed, failure));
 }
 
 absl::Status RunSeed(Checker& checker, uint64_t seed, bool first) {
@@ -51,17 +45,17 @@ absl::Status RunSeed(Checker& checker, uint64_t seed, bool first) {
   } catch (...) {
     checker.Fail("an exception that is no std::exception");
   }
-  return Report(checker, seed, world.trace().last_lines());
+  return Report(checker.failure(), seed);
 }
 
 }  // namespace
 
 absl::Status RunSimulation(const Simulation<StateMachine>& simulation) {
   if (!simulation.command || !simulation.digest || !simulation.create || simulation.seeds == 0 ||
-      simulation.create() == nullptr) {
+      simulation.long_history == 0 || simulation.create() == nullptr) {
     return absl::InvalidArgumentError(
-        "a simulation needs `command`, `digest`, at least one seed, and either a default "
-        "constructor or a `create` that returns a state machine");
+        "a simulation needs `command`, `digest`, at least one seed, a `long_history` above 0, and "
+        "either a default constructor or a `create` that returns a state machine");
   }
   static std::mutex mutex;  // the handler belongs to the whole process
   const std::lock_guard lock(mutex);
@@ -80,11 +74,13 @@ absl::Status RunSimulation(const Simulation<StateMachine>& simulation) {
     for (; !passed.empty() && passed.front().replay_at <= WallClock::now(); passed.pop_front()) {
       Checker& due = *passed.front().checker;
       due.Replay();
-      if (!due.failure().empty()) return Report(due, passed.front().seed);
+      if (!due.failure().empty()) return Report(due.failure(), passed.front().seed);
     }
   }
-  if (changed) return absl::OkStatus();
-  return absl::InvalidArgumentError("no command changed the digest, so nothing was tested");
+  if (!changed)
+    return absl::InvalidArgumentError("no command changed the digest, so nothing was tested");
+  return Report(sim::library::RunLongHistory(simulation, simulation.first_seed),
+                simulation.first_seed);
 }
 
 }  // namespace conclave::raft

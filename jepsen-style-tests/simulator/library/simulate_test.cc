@@ -119,7 +119,7 @@ TEST(SimulateTest, FindsAFieldThatSaveOmits) {
 }
 
 TEST(SimulateTest, FindsARestoreThatDoesNotClear) {
-  EXPECT_THAT(Outcome(Variant::kNoClear), Names("Restore keeps", ""));
+  EXPECT_THAT(Outcome(Variant::kNoClear), ContainsRegex("Restore keeps.*\n  in the state after"));
 }
 
 TEST(SimulateTest, FindsAResultThatDependsOnPointerOrder) {

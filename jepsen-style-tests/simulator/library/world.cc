@@ -1,6 +1,8 @@
 #include "jepsen-style-tests/simulator/library/world.h"
 
 #include <fmt/format.h>
+#include <algorithm>
+#include <deque>
 #include <utility>
 #include "raft/library/recovery.h"
 
@@ -11,6 +13,7 @@ namespace {
 using Purpose = raft::library::Storage::Purpose;
 
 constexpr size_t kEntryBytes = 51;  // raft::EntryBytes of every command
+constexpr size_t kEventsShown = 12;
 
 // Returns limits that a few dozen commands reach.
 server::ReplicaOptions SmallLimits(uint64_t seed) {
@@ -71,7 +74,7 @@ Machine& World::AddMachine(uint64_t listed) {
   machine.options.on_leader_ready = [this, &machine](uint64_t term) {
     machine.process->ready_term = raft::Term(term);
     if (machine.member().machine().applied().position.term.value() >= term) return;
-    checker_->Fail("on_leader_ready ran before the leader had caught up");
+    Fail("on_leader_ready ran before the leader had caught up");
   };
   machine.disk.SetFuseObserver([&machine] { machine.process->lane.Silence(); });
   return machine;
@@ -89,7 +92,7 @@ Process& World::Boot(Machine& machine) {
   Kill(machine, /*power_loss=*/machine.disk.fuse_blown());
   const auto ended = [this, &machine](const ProcessEnded& end) {
     if (!end.bug && machine.disk_was_full) return;
-    checker_->Fail(fmt::format("member {} exited: {}", machine.id(), end.what));
+    Fail(fmt::format("member {} exited: {}", machine.id(), end.what));
   };
   machine.disk_was_full = machine.disk.full();
   machine.process = std::make_unique<Process>(
@@ -150,14 +153,14 @@ void World::CheckQueue(const Machine& machine) {
   if (!machine.running()) return;
   const raft::Core& core = machine.member().core();
   if (machine.member().machine().queued() <= core.commit() - core.applied()) return;
-  checker_->Fail(fmt::format("the apply queue of member {} exceeds its bound", machine.id()));
+  Fail(fmt::format("the apply queue of member {} exceeds its bound", machine.id()));
 }
 
 void World::SendRequest(Machine& machine) {
   Process& process = *machine.process;
   if (random_.OneIn(5)) {
     const auto query = [this, &process, needed = checker_->acknowledged()] {
-      if (process.state->position() < needed) checker_->Fail("a linearizable read is stale");
+      if (process.state->position() < needed) Fail("a linearizable read is stale");
     };
     return process.lane.Deliver([&process, query] {
       process.member->Read(/*linearizable=*/true, query,
@@ -170,7 +173,7 @@ void World::SendRequest(Machine& machine) {
     checker_->OnResult(command, result);
     if (!absl::IsFailedPrecondition(result.status()) || !process.member->serving()) return;
     if (process.member->core().leading() && process.member->core().term() == term)
-      checker_->Fail("the leader of a term rejected a command of SubmitInTerm");
+      Fail("the leader of a term rejected a command of SubmitInTerm");
   };
   process.lane.Deliver([&process, term, command, check] {
     process.member->Submit(command, term, Reply<Member::Result>(check));
@@ -192,9 +195,17 @@ void World::Await(const std::string& what, const std::function<bool()>& conditio
   }
 }
 
+void World::Fail(std::string failure) {
+  const std::deque<std::string>& events = trace_.last_lines();
+  failure += "\nLast events:";
+  for (size_t i = events.size() - std::min(events.size(), kEventsShown); i < events.size(); ++i)
+    failure += "\n  " + events[i];
+  checker_->Fail(failure);
+}
+
 void World::Expect(bool holds, const std::string& failure) {
   if (holds) return;
-  checker_->Fail(failure);
+  Fail(failure);
   throw Aborted();
 }
 

@@ -87,10 +87,12 @@ class World {
 
   Random& random() { return random_; }
   Network& network() { return wire_.network; }
-  const Trace& trace() const { return trace_; }
 
  private:
   Process& Boot(Machine& machine);
+  // Records a failure of the cluster, with its last events. They say nothing about a failure of the
+  // state machine.
+  void Fail(std::string failure);
   void CheckQueue(const Machine& machine);
 
   Checker* const checker_;
