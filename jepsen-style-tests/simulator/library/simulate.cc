@@ -31,11 +31,11 @@ absl::Status Report(const std::string& failure, uint64_t seed) {
       fmt::format("seed {0}: {1}\nTo repeat it, set .first_seed = {0}, .seeds = 1", seed, failure));
 }
 
-absl::Status RunSeed(Checker& checker, uint64_t seed, bool first) {
+absl::Status RunSeed(Checker& checker, uint64_t seed, bool save_each_state) {
   sim::library::World world(&checker, seed);
   try {
     RunScenario(world, checker);
-    if (first) checker.CheckSnapshots();
+    if (save_each_state) checker.CheckSnapshots();
     checker.CheckRestore(checker.applied() / 2, checker.applied());
   } catch (const sim::library::Aborted&) {  // the checker has the failure
   } catch (const sim::ProcessEnded& end) {
@@ -67,7 +67,7 @@ absl::Status RunSimulation(const Simulation<StateMachine>& simulation) {
   for (uint64_t i = 0; i < simulation.seeds; ++i) {
     const uint64_t seed = simulation.first_seed + i;
     auto checker = std::make_unique<Checker>(simulation, seed);
-    if (absl::Status status = RunSeed(*checker, seed, i == 0); !status.ok()) return status;
+    if (absl::Status status = RunSeed(*checker, seed, i % 10 == 0); !status.ok()) return status;
     changed = changed || checker->DigestHasChanged();
     passed.push_back({std::move(checker), seed});
     if (i + 1 == simulation.seeds) std::this_thread::sleep_until(passed.back().replay_at);
