@@ -3,10 +3,12 @@
 //   counter create 1 data1 localhost:7001 localhost:7002 localhost:7003
 //   counter start 1 data1 localhost:7001 localhost:7002 localhost:7003
 //
-// Then type `add 5`, `get` or `status` into any of them. Behind a proxy, set COUNTER_LISTEN to the
-// address that the process listens on.
+// Then type `add 5`, `get` or `status` into any of them, or `fill` into the leader. Behind a proxy,
+// set COUNTER_LISTEN to the address that the process listens on.
 #include <conclave/raft.h>
 
+#include <algorithm>
+#include <atomic>
 #include <charconv>
 #include <cstdint>
 #include <cstdlib>
@@ -44,8 +46,20 @@ class Counter : public conclave::raft::StateMachine {
 };
 // [end]
 
+// [leader-work]
+// Raises the counter to 100. If a deposed leader did so too, Submit would add the difference twice.
+absl::StatusOr<std::string> Fill(conclave::raft::Node& node, const Counter& counter,
+                                 uint64_t term) {
+  uint64_t missing = 0;
+  const absl::Status status =
+      node.Read([&] { missing = 100 - std::min<uint64_t>(counter.value(), 100); });
+  if (!status.ok()) return status;
+  return node.SubmitInTerm(term, std::to_string(missing));
+}
+// [end]
+
 absl::StatusOr<std::string> Run(conclave::raft::Node& node, const Counter& counter,
-                                const std::string& line) {
+                                uint64_t leader_term, const std::string& line) {
   // [requests]
   if (line.starts_with("add ")) return node.Submit(line.substr(4));
   if (line == "get") {
@@ -55,13 +69,14 @@ absl::StatusOr<std::string> Run(conclave::raft::Node& node, const Counter& count
     return std::to_string(value);
   }
   // [end]
+  if (line == "fill") return Fill(node, counter, leader_term);
   if (line == "status") {
     const conclave::raft::NodeStatus status = node.status();
     return "leader " + std::to_string(status.leader) + " applied " +
            std::to_string(status.applied_index) + " installed " +
            std::to_string(status.snapshots_installed);
   }
-  return absl::InvalidArgumentError("expected `add N`, `get` or `status`");
+  return absl::InvalidArgumentError("expected `add N`, `get`, `fill` or `status`");
 }
 
 }  // namespace
@@ -87,6 +102,11 @@ int main(int argc, char** argv) {
   options.snapshot_every = 100;  // few, so that you can watch snapshots
   options.log = [](std::string_view line) { std::cerr << std::string(line) + '\n'; };
 
+  // [leader-term]
+  std::atomic<uint64_t> leader_term = 0;
+  options.on_leader_ready = [&](uint64_t term) { leader_term = term; };
+  // [end]
+
   if (has_verb) {
     // [create]
     options.create_if_missing = false;
@@ -109,7 +129,7 @@ int main(int argc, char** argv) {
   // [end]
 
   for (std::string line; std::getline(std::cin, line);) {
-    const absl::StatusOr<std::string> result = Run(**node, counter, line);
+    const absl::StatusOr<std::string> result = Run(**node, counter, leader_term, line);
     std::cout << (result.ok() ? *result : "error: " + result.status().ToString()) << '\n'
               << std::flush;
   }

@@ -55,6 +55,10 @@ TEST(TableTest, SurvivesFaults) {
     for (const auto& [key, row] : table.rows) digest += *row + " ";
     return digest;
   };
+  simulation.query = [](Table& table, std::mt19937_64& random) {
+    const auto row = table.rows.find(std::to_string(random() % 10));
+    return row == table.rows.end() ? "" : *row->second;
+  };
   const absl::Status status = conclave::raft::Simulate(simulation);
   EXPECT_TRUE(status.ok()) << status;
 }
