@@ -2,6 +2,7 @@
 
 import contextlib
 import itertools
+import math
 import threading
 import time
 from typing import Callable, Sequence
@@ -74,7 +75,9 @@ class Leadership:
         self._look_up(token)
         if token not in self.owners and (found := self._probe(candidates, token, lease_s)) is not None:
             self.owners[token] = found.name
-        return self.owners.get(token)
+        written_s = max((write.at_s for write, its in self._recent() if its == token), default=math.inf)
+        has_restarted = any(copy.name == self.owners.get(token) and copy.lives[-1].from_s > written_s for copy in self._copies)
+        return None if has_restarted else self.owners.get(token)
 
     def _recent(self) -> list[tuple[Write, int]]:
         return numbered(self.wanted.token, self._witness.latest(self.wanted.key, RECENT))
@@ -179,7 +182,7 @@ class Aim:
         if leadership is not None and (not any(copy.name in hit for copy in self._copies) or leadership.find(self._running(down), lease_s) not in (None, *hit)):
             leadership = None
         margin_s = 0.5 if leadership is None else max(TAKE_OVER_S, leadership.wanted.within)
-        if leadership is not None and successor_s is not None and len(self._copies) > len(hit):
+        if leadership is not None and successor_s is not None and any(copy.name not in hit | down for copy in self._copies):
             margin_s = take_over_s(lease_s, successor_s, 0) + AMPLE_S  # so long that no overload explains a miss
         deadline = time.monotonic() + lease_s * (OUTAGE_LEASES if is_outage else 1) + margin_s
 

@@ -5,7 +5,7 @@ import unittest
 from unittest import mock
 
 from chaos import aim, catalogue, scenario
-from chaos.evidence import Keys, Write
+from chaos.evidence import Keys, Life, Write
 from chaos.kinds import KINDS
 from chaos.nemesis_test import Bench
 from chaos.overload import AMPLE_S
@@ -27,7 +27,11 @@ class World:
         self.leader, self.value, self.pairs, self.ttls = leader, value, [], [3, 10, 100_000]
         self.copies = [
             types.SimpleNamespace(
-                name=name, pause=lambda name=name: self.paused.add(name), is_running=lambda: True, resume=lambda name=name: self.paused.discard(name)
+                name=name,
+                lives=[Life(0, 0)],
+                pause=lambda name=name: self.paused.add(name),
+                is_running=lambda: True,
+                resume=lambda name=name: self.paused.discard(name),
             )
             for name in (f"w-{number}" for number in range(1, copies + 1))
         ]

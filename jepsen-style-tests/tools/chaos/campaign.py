@@ -47,6 +47,10 @@ class Campaign:
         self._used_s = 0.0  # by the cluster that got the last ordinary round
         self._took_s = self._expected_s = 0.0  # of the rounds so far
 
+    def afresh(self) -> "Campaign":
+        """Returns the same campaign before its first round."""
+        return Campaign(self._seed, self._scenario, self._kinds, self._members, self._rest_s, self._limit_s, self._clock)
+
     def _drawn(self) -> Iterator[list[Round]]:
         copies = [name for program in self._scenario.programs for name in program.names()]
         targets = {name: KINDS[name].targets(self._scenario.programs) for name in self._kinds}
@@ -55,7 +59,7 @@ class Campaign:
             yield [
                 Round(
                     f"random: {listed(list(dict.fromkeys(fault.kind for fault in faults)))}",
-                    [dataclasses.replace(fault, at_s=round(fault.at_s - faults[0].at_s, 3)) for fault in faults],
+                    [dataclasses.replace(fault, at_s=round(fault.at_s - faults[0].at_s, 3), settle=True) for fault in faults],
                     is_random=True,
                 )
                 for faults in rounds_of(draw(seed, seconds, self._members, self._kinds, self._rest_s, copies, targets=targets).faults)

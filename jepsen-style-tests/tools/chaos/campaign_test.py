@@ -42,6 +42,10 @@ class TrafficTest(unittest.TestCase):
             [(traffic.writer_of(revision), traffic.is_unanswered(revision)) for revision in (5, 6, 7)], [("w-1", False), ("w-1", True), (None, False)]
         )
 
+    def test_a_transaction_is_watched_if_its_revision_is_that_of_a_watched_key(self):
+        traffic = self.traffic(("w-1", "Txn a", True, 5, False), ("w-1", "Txn b", True, 6, False))
+        self.assertEqual([step.is_watched for step in traffic.steps({6})], [False, True])
+
     def test_many_keys_of_one_directory_are_one_request_except_for_a_watched_key(self):
         traffic = self.traffic(*(("w-1", f"Put d/{key}", True, 0, False) for key in "abcdefgk"), watched=[Keys("d/k")])
         self.assertEqual([(step.pattern, step.is_watched) for step in traffic.steps()], [("Put d/*", False), ("Put d/k", True)])
@@ -71,7 +75,7 @@ class CampaignTest(unittest.TestCase):
             [one.name for one in rounds if one.step],
             [
                 *(f"{verb} Put k of w" for verb in ("pause before", "lose the answer to", "pause after", "kill after")),
-                *(f"{verb} Range lock of w" for verb in ("lose the answer to", "pause after")),
+                *(f"{verb} Range lock of w" for verb in ("pause before", "pause all copies before", "lose the answer to")),
                 *(f"{verb} LeaseGrant of w after a restart" for verb in ("lose the answer to", "pause after")),
             ],
         )
@@ -94,7 +98,7 @@ class CampaignTest(unittest.TestCase):
         (rounds,) = self.play(1)[1]
         self.assertEqual([one.is_last for one in rounds[-3:]], [False, True, True])
         first, *others = self.play(4)[1]
-        self.assertEqual([one.length_s for one in first], [LONG_OUTAGE_S])
+        self.assertEqual([[(fault.kind, fault.for_s) for fault in one.faults] for one in first], [[("kill", LONG_OUTAGE_S), ("pause-program", 0.5)]])
         self.assertFalse(any(one.is_last for rounds in others for one in rounds[:-1]))
 
     def test_a_short_time_gives_unknown_and_names_the_rounds(self):

@@ -83,14 +83,15 @@ class Evidence:
     def writer_of(self, write: Write) -> str | None:
         return (self.writers or {}).get(write.revision)
 
-    def lone_faults(self, kinds: Sequence[str]) -> list[tuple[Interval, Sequence[str]]]:
-        """Returns the times of the faults of these kinds that overlap no other fault, and the copies that they have reached."""
+    def lone_faults(self, kinds: Sequence[str]) -> list[tuple[Interval, Mapping[str, Any]]]:
+        """Returns the faults of these kinds, each with the time at its end in which no other fault was in force, if there is any."""
         times = [(fault["from_s"], self.end_s if fault["to_s"] is None else fault["to_s"]) for fault in self.faults]
-        return [
-            (own, reached_by(fault))
-            for fault, own in zip(self.faults, times, strict=True)
-            if fault["kind"] in kinds and not any(other is not own and overlap_s(own, other) for other in times)
-        ]
+        found = []
+        for fault, own in zip(self.faults, times, strict=True):
+            if fault["kind"] in kinds:
+                from_s = max([own[0], *(other[1] for other in times if other is not own and overlap_s(own, other))])
+                found += [((from_s, own[1]), fault)] if from_s < own[1] else []
+        return found
 
     def with_output_of(self, copies: Sequence[str]) -> "Evidence":
         """Returns the record without the faults and calms for which the output of these copies was dropped."""

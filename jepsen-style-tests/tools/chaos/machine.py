@@ -57,7 +57,8 @@ class Machine(Program):
     def __init__(self, name: str, spec: ProgramSpec, places: Places, environment: Mapping[str, str], directory: str, clock: Callable[[], float]):
         self.spec = spec
         own = {variable: places.filled(value, name) for variable, value in spec.env.items()}
-        self.environment = {**environment, "CONCLAVE_PROGRAM": name, "PYTHONUNBUFFERED": "1", **own}
+        endpoints = {variable: places.endpoints(name) for variable in ("CONCLAVE_ENDPOINTS", "ETCDCTL_ENDPOINTS") if variable in environment}
+        self.environment = {**environment, **endpoints, "CONCLAVE_PROGRAM": name, "PYTHONUNBUFFERED": "1", **own}
         super().__init__(name, [places.filled(word, name) for word in spec.command], self.environment, directory, clock)
         self.is_paused = False
         self._data_dir = places.data_dir(name)

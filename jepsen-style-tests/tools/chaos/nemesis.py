@@ -116,7 +116,7 @@ class Nemesis:
     def extend(self, faults: Sequence[Fault], rest_s: float) -> None:
         """Appends a round to a schedule that is over, and begins it now. Its times are relative to its start."""
         first, begin_s = len(self._schedule.faults), self._schedule.seconds
-        added = [dataclasses.replace(fault, at_s=round(begin_s + fault.at_s, 3), settle=True) for fault in faults]
+        added = [dataclasses.replace(fault, at_s=round(begin_s + fault.at_s, 3)) for fault in faults]
         self._schedule = Schedule(round(max(fault.end_s for fault in added) + rest_s, 3), (*self._schedule.faults, *added))
         self._steps = _steps_of(added, first)
         self._behind_s = self._clock() - begin_s
@@ -264,6 +264,7 @@ class Nemesis:
             self._may_end.update(hit_names)
         self._disk_was_full |= kind.fills_disk
         record = {"from_s": round(self._clock(), 3), "to_s": None, "kind": kind.name, "members": hit_names, "text": text}
+        record |= {"grace_s": fault.grace_s} if fault.grace_s else {}
         self._in_force[number] = _Happening(kind, hit, record, fault)
         self.records.append(record)
         if self.service is not None and not is_done:
@@ -312,6 +313,10 @@ class Nemesis:
         if happening.kind.end is not None:
             happening.kind.end(happening.hit)
             self._close(number)
+            last, *more = self._in_force.values()
+            # The copy that was hit first has to take over now.
+            if not more and last.fault.members == (OTHER_COPIES,) and last.fault.past_lease and (is_over := self._lease_outlived(last.fault, last.hit)):
+                self._lease_wait = self._clock(), is_over
 
     def _close(self, number: int) -> None:
         happening = self._in_force.pop(number)

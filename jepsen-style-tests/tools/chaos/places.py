@@ -33,6 +33,12 @@ class Places:
         """Returns the ports that placeholders have got."""
         return [port.number for ports in self._ports.values() for port in ports]
 
+    def endpoints(self, copy: str) -> str:
+        """Each copy begins with another member, so that a fault of one member can separate them."""
+        endpoints = self._environment["CONCLAVE_ENDPOINTS"].split(",")
+        first = self._specs[copy].names().index(copy) % len(endpoints)
+        return ",".join(endpoints[first:] + endpoints[:first])
+
     def data_dir(self, copy: str) -> str:
         return self._data_dirs[copy]
 
@@ -63,7 +69,7 @@ class Places:
         zookeeper = self._environment.get(ZOOKEEPER_VARIABLE) or os.environ.get(ZOOKEEPER_VARIABLE) or ""
         if word == "zookeeper" and not zookeeper:
             raise ScenarioError(f"program {spec.name}: cannot fill in {{zookeeper}}: the cluster has no {ZOOKEEPER_VARIABLE}")
-        return {"endpoints": self._environment["CONCLAVE_ENDPOINTS"], "zookeeper": zookeeper, "name": copy, "number": str(spec.names().index(copy) + 1)}[word]
+        return {"endpoints": self.endpoints(copy), "zookeeper": zookeeper, "name": copy, "number": str(spec.names().index(copy) + 1)}[word]
 
     def _reserved(self, copy: str, name: str) -> list[ReservedPort]:
         if (copy, name) not in self._ports:

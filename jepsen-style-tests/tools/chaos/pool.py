@@ -8,7 +8,7 @@ import sys
 import time
 from typing import Sequence
 
-from chaos import merge
+from chaos import crashes, merge
 from chaos.campaign import Campaign, Seat
 from chaos.capacity import WINDOW_S, Capacity
 from chaos.display import Display
@@ -16,12 +16,13 @@ from chaos.headline import counted
 from chaos.history import History
 from chaos.run import Plan, Progress
 from chaos.schedule import Schedule
-from chaos.worker import Failed, Finished, State, Up, Worker
+from chaos.worker import Failed, Finished, Shares, State, Up, Worker
 
 LOOK_EVERY_S = 0.1
 CLUSTERS_MIN = 2  # of a campaign on any machine, because its longest round only waits
 CLUSTERS_HELD = 2  # start beside the first one, so that their members are up when their programs may start
 RETIRE_EVERY_S = 3.0
+ALONE = "using one cluster at a time, because the programs may share {}; --jobs N overrides that"
 
 
 class ClusterFailed(Exception):
@@ -72,6 +73,7 @@ class Pool:
         self._decides = jobs_max is None  # until the first service is up
         self._display = display
         self._clusters: list[_Cluster] = []
+        self._reported = 0  # jobs
         self._retired_at = 0.0
         self._shown = 0  # the last second
 
@@ -93,10 +95,11 @@ class Pool:
                     self._receive(cluster)
             for cluster in [cluster for cluster in self._clusters if cluster.worker.state is State.ASKING]:
                 self._deal(cluster)
-            if job.campaign is not None and int(job.clock()) > self._shown:
+            if job.campaign is not None and int(job.clock()) != self._shown:
                 self._shown = int(job.clock())
                 self._display.second(job.clock(), self._progress(job, job.campaign))
         self._shown = 0
+        self._reported += 1
         return job.parts[0] if job.campaign is None else self._combined(job, job.campaign)
 
     # ---- Clusters. ----
@@ -162,6 +165,8 @@ class Pool:
         elif isinstance(message, Up):
             cluster.worker.state, cluster.up_at = State.WORKING, time.monotonic()
             self._decide(message)
+        elif isinstance(message, Shares):
+            self._begin_alone(message.resource)
         elif isinstance(message, Progress):
             cluster.worker.state = State.ASKING
             if job.campaign is not None and cluster.seat is not None and (finished := job.campaign.finish_round(cluster.seat, message)):
@@ -172,7 +177,7 @@ class Pool:
 
     def _decide(self, up: Up) -> None:
         if self._decides and up.shared:
-            self._display.line(f"using one cluster at a time, because the programs may share {up.shared}; --jobs N overrides that")
+            self._display.line(ALONE.format(up.shared))
         elif self._decides and up.is_up:
             self._limit, self._is_parallel = self._capacity.default_jobs, True
         self._decides = False
@@ -180,6 +185,19 @@ class Pool:
         for cluster in held if self._is_parallel else ():
             self._release(cluster)
         self._abort([] if self._is_parallel else held)
+
+    def _begin_alone(self, resource: str) -> None:
+        """Discards all that parallel clusters have done for the runs that are not complete, because they may have disturbed each other."""
+        if not self._is_parallel:
+            return
+        self._display.line("starting over, and " + ALONE.format(resource))
+        self._limit, self._is_parallel = 1, False
+        self._abort(self._clusters)
+        for job in self._jobs[self._reported :]:
+            for part in job.parts if job.campaign is not None else ():
+                part.history.discard()
+            job.began, job.clusters, job.parts = None, 0, []
+            job.campaign = job.campaign and job.campaign.afresh()
 
     def _deal(self, cluster: _Cluster) -> None:
         campaign, seat = cluster.job.campaign, cluster.seat
@@ -203,6 +221,9 @@ class Pool:
             self._replay(cluster, max(CLUSTERS_MIN, len(self._clusters) // 2), "the machine was overloaded")
             return
         job.parts.append(part)
+        failed = {check["name"] for check in part.result["properties"] if check["verdict"] == "FAIL"}
+        if cluster.has_had_neighbours and (crashes.NAME in failed or (failed and not part.result["faults"])):
+            self._display.line("several clusters ran at once; if your programs need a port or a file for themselves, give --jobs 1")
         if job.is_stopped:
             self._abort(self._of(job))
 
@@ -221,7 +242,9 @@ class Pool:
         clusters = len(self._of(job))
         if campaign.is_learning:
             return "learning the requests"
-        return f"{campaign.played} of {campaign.planned()} rounds, {counted(clusters, 'cluster')}, about {campaign.left_s(clusters):.0f} s left"
+        left_s = campaign.left_s(clusters)
+        left = f"about {left_s:.0f} s left" if left_s >= 1 or campaign.played == campaign.planned() else "waiting for the service"
+        return f"{campaign.played} of {campaign.planned()} rounds, {counted(clusters, 'cluster')}, {left}"
 
     def _combined(self, job: Job, campaign: Campaign) -> Finished:
         """After an early stop, the result is that of the cluster with the violation."""

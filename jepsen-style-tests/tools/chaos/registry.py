@@ -65,9 +65,8 @@ class Registry:
         checked = len(entries)
         if not entries:
             return Outcome("UNKNOWN", f"no copy has written a key below {self.prefix}{evidence.error_hint()}", 0, "registrations")
-        deaths = [
-            (times, entry) for times, hit in evidence.lone_faults(KILLING) for entry in entries if entry.copy in hit and entry.from_s <= times[0] < entry.to_s
-        ]
+        kills = [(times, fault["members"]) for times, fault in evidence.lone_faults(KILLING)]
+        deaths = [(times, entry) for times, hit in kills for entry in entries if entry.copy in hit and entry.from_s <= times[0] < entry.to_s]
         lapses = [lapse for copy in evidence.copies_of(self.program) for lapse in self._absences(copy, entries)]
         if violation := self._outlived(deaths, evidence, checked) or first_violation(lapses, evidence, self, checked, "registrations"):
             return violation

@@ -104,6 +104,9 @@ class Dealer(Protocol):
     def up(self, is_up: bool, shared: str) -> None:
         """Takes the state of the service after its start, and a resource that it would share with other clusters, or ""."""
 
+    def shares(self, resource: str) -> None:
+        """Takes a resource that the programs have begun to use later."""
+
     def next_round(self, progress: Progress, wait: Callable[[float], None]) -> Round | None:
         """Returns the next round, or None at the end. Calls `wait` until that is known."""
 
@@ -116,6 +119,7 @@ class Run:
         self.played = schedule  # in the end, without the faults after an early stop
         self._dealer = dealer
         self._has_violation = False
+        self._checks_sharing = False  # each second
         self._has_settled = False  # after a round of the dealer
         self._plan = plan
         self._schedule = schedule
@@ -214,6 +218,7 @@ class Run:
             self._wait(SHARES_WITHIN_S if self._service.copies else 0)
             is_up &= all(copy.is_running() or copy.spec.restart for copy in self._service.copies)
             self._dealer.up(is_up, "" if directory is None else self._service.shared_resource(directory))
+        self._checks_sharing = directory is not None
         self._nemesis.postpone(self._clock())
         while (self._clock() < self._nemesis.end_s or self._advances_late()) and not self._stops_early():
             self._until(min(self._nemesis.end_s, self._clock() + CHECK_EVERY_S))
@@ -230,7 +235,7 @@ class Run:
             is_over = self._service.calm_round()
             while not is_over() and not self._stops_early():
                 self._wait(LOOK_EVERY_S)
-            return Progress(self._service.aim.lease_s(), self._service.traffic.steps())
+            return Progress(self._service.aim.lease_s(), self._service.steps())
         missed = len(self._nemesis.missed)
         self._nemesis.extend(dealt.faults, self._plan.rest_s)
         while self._nemesis.next_s is not None and not self._stops_early():
@@ -284,6 +289,9 @@ class Run:
         if (second := int(self._clock())) > self._second:
             self._second = second
             self._show_second()
+            if self._checks_sharing and self._dealer is not None and (resource := self._service.shared_resource(None)):
+                self._checks_sharing = False
+                self._dealer.shares(resource)
         self._look_after_members()
         self._service.look_after(self._nemesis.down)
 

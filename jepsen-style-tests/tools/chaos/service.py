@@ -2,6 +2,7 @@
 
 import collections
 import contextlib
+import math
 import re
 import time
 from typing import Any, Callable, Mapping, Sequence
@@ -27,7 +28,7 @@ from chaos.schedule import Fault
 from chaos.service_summary import store_state, summarize
 from chaos.take_over import DISABLING
 from chaos.target import Target
-from chaos.traffic import Traffic
+from chaos.traffic import Step, Traffic
 from chaos.witness import Witness
 
 CATCH_UP_S = 2.0  # before a compaction, and before a run stops early
@@ -35,6 +36,7 @@ RESTART_AFTER_S = 0.5
 EXPIRY_SHOWS_S = 2.0  # after its TTL, the loss of a lease has had its effect
 REQUEST_WITHIN_S = 12.0  # for a request of a work loop, which has recurred in a shorter calm round
 OTHERS_WITHIN_S = 5.0  # after a lease, for a write of another copy while one is paused at a request
+LEASELESS_S = 4.0  # a fault of a service without leases outlasts the usual timeouts of requests instead
 MISSED_MIN = 3  # changes of each kind, because a later change of the same key hides a missed one
 CALM_S = (3.0, 10.0)  # the shortest and the longest calm round
 
@@ -77,7 +79,7 @@ class Service:
             ]
             self._readiness = readiness.Readiness(self.copies, places, clock, wait)
             self.reach = Reach(relay, self.copies, self._has_written)
-            self.traffic = Traffic(relay, {copy.name: copy.spec.name for copy in self.copies}, list(filter(None, map(keys_of, properties))))
+            self._traffic = Traffic(relay, {copy.name: copy.spec.name for copy in self.copies}, list(filter(None, map(keys_of, properties))))
             for copy in self.copies:
                 copy.start()
             self._leaderships = [
@@ -95,28 +97,29 @@ class Service:
 
     def look_after(self, down: set[str]) -> None:
         """Records exits, and restarts the copies that are to be restarted. `down` are those that a fault keeps down."""
-        self.traffic.collect()
+        self._traffic.collect()
         for copy in self.copies:
             if copy.has_exited_for(RESTART_AFTER_S) and (copy.spec.restart or copy.is_hit_at_start) and copy.name not in down:
                 copy.is_hit_at_start = False
                 copy.start()
 
-    def shared_resource(self, directory: str) -> str:
-        """Returns what the programs use that their twins on another cluster would use too, or "". `directory` is that of the scenario."""
+    def shared_resource(self, directory: str | None) -> str:
+        """Returns what the programs use that their twins on another cluster would use too, or "". With the scenario's `directory`, it also
+        looks for files that have changed."""
         own = ",".join([*self._addresses, *self._target.endpoints, self._target.zookeeper])
         ports = {*map(int, re.findall(r":(\d+)(?=,|$)", own)), *self._places.ports()}
         return sharing.shared_resource(self.copies, self._target.directory, ports, self._began_at, directory)
 
     def rivals_of(self, names: Sequence[str]) -> list[str]:
-        """Returns the other copies of these copies' programs, if another one of them leads through the store."""
+        """Returns the other copies of these copies' programs, unless the service does not use the store, or one of these leads."""
         programs = {copy.spec.name for copy in self.copies if copy.name in names}
         rivals = [copy.name for copy in self.copies if copy.spec.name in programs and copy.name not in names]
-        return rivals if self.aim.known_leader() in rivals and self.reach.uses_store() else []
+        return rivals if self.aim.known_leader() not in names and self.reach.uses_store() else []
 
     def _writer_of(self, revision: int) -> str | None:
-        if self.traffic.writer_of(revision) is None:
-            self.traffic.collect()
-        return self.traffic.writer_of(revision)
+        if self._traffic.writer_of(revision) is None:
+            self._traffic.collect()
+        return self._traffic.writer_of(revision)
 
     def recorded_revision(self) -> int | None:
         """Returns the revision up to which the store can be compacted without a gap in the record, or None if any will do."""
@@ -137,13 +140,22 @@ class Service:
 
     def calm_round(self) -> Callable[[], bool]:
         """Returns a function that says whether the programs have had time to repeat their requests, including the renewals of their leases."""
-        least_s = min(max(CALM_S[0], self.aim.lease_s() * 2 / 3 + 1), CALM_S[1])
+        all_keys = list(filter(None, map(keys_of, self._properties)))
+        from_s = math.inf  # when all of them had been written; a `ready` condition can be met long before
 
         def is_over() -> bool:
-            took_s = self._clock() - self._calms.up_s
-            return took_s >= CALM_S[1] or (took_s >= least_s and all(step.recurs for step in self.traffic.steps() if step.is_watched and step.changed))
+            nonlocal from_s
+            if all(map(self._has_written, all_keys)) or self._clock() > self._calms.up_s + readiness.START_MAX_S:
+                from_s = min(from_s, self._clock())
+            took_s = self._clock() - from_s
+            least_s = min(max(CALM_S[0], self.aim.lease_s() * 2 / 3 + 1), CALM_S[1])
+            return took_s >= CALM_S[1] or (took_s >= least_s and all(step.recurs for step in self.steps() if step.is_watched and step.changed))
 
         return is_over
+
+    def steps(self) -> list[Step]:
+        """Returns the different requests of the programs so far."""
+        return self._traffic.steps({write.revision for writes in self._witness.writes().values() for write in writes})
 
     def expiry_s(self) -> float:
         """Returns how long after a heal the loss of a lease can show."""
@@ -152,15 +164,19 @@ class Service:
 
     def request_within_s(self, after_restart: bool) -> float:
         """Returns how long a fault waits for its request. After a restart, the leases of the previous processes have to expire first."""
-        return self.expiry_s() + 2 * self._readiness.startup_s + CALM_S[0] if after_restart else REQUEST_WITHIN_S
+        return max(REQUEST_WITHIN_S, self.expiry_s() + 2 * self._readiness.startup_s + CALM_S[0] if after_restart else 0.0)
 
     def outlived(self, fault: Fault, hit: set[str], down: set[str], is_outage: bool) -> Callable[[], bool] | None:
         """To be called just before a fault with `past_lease` begins. Returns a function that says whether the fault has lasted long enough for
         the properties to judge it, or None if there is nothing to wait for."""
         began_s = self._clock()
         needs_successor = fault.kind in DISABLING and self.reach.uses_store()
-        successor_s = self._within_s() + self._readiness.startup_s if needs_successor else None
+        successor_s = self._within_s() + fault.grace_s + self._readiness.startup_s if needs_successor else None
         conditions = list(filter(None, [self.aim.lease_outlived(hit, down, is_outage, successor_s)]))
+        if not conditions and self.reach.uses_store():
+            conditions.append(lambda: self._clock() >= began_s + LEASELESS_S)
+        if fault.past_changes:
+            conditions.append(self.has_missed_changes())
         for wanted in self._properties:
             if isinstance(wanted, Registry) and fault.kind in KILLING:
                 conditions.append(self._vanished(wanted, hit))
@@ -291,8 +307,8 @@ class Service:
         lives = {copy.name: copy.lives for copy in self.copies}
         lead_in, *calms = self._calms.until(end_s)
         writes = self._witness.writes()
-        self.traffic.collect()
-        writers = {write.revision: copy for of_key in writes.values() for write in of_key if (copy := self.traffic.writer_of(write.revision))}
+        self._traffic.collect()
+        writers = {write.revision: copy for of_key in writes.values() for write in of_key if (copy := self._traffic.writer_of(write.revision))}
         return Evidence(
             writes,
             {copy.name: copy.lines for copy in self.copies},
@@ -304,7 +320,7 @@ class Service:
             lives,
             {one.wanted.key: dict(one.owners) for one in self._leaderships},
             [copy.name for copy in self.copies if copy.is_truncated],
-            unanswered=sorted(filter(self.traffic.is_unanswered, writers)),
+            unanswered=sorted(filter(self._traffic.is_unanswered, writers)),
             lead_in=lead_in,
             startup_s=self._readiness.startup_s,
             voters=self._voters,

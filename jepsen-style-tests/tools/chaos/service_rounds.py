@@ -1,7 +1,7 @@
 """The rounds of faults that put a user's service to the test. Random faults alone rarely outlast a lease, or hit a leader or a request."""
 
 import dataclasses
-from typing import Collection, Sequence
+from typing import Collection, Iterator, Sequence
 
 from chaos.dice import Dice
 from chaos.kinds import KINDS, LEADER, LEADING_COPY, OTHER_COPIES, STANDBY_COPIES, USED_MEMBER, listed
@@ -49,13 +49,18 @@ def _possible(rounds: Sequence[Round], kinds: Collection[str]) -> list[Round]:
     return [one for one in rounds if all(fault.kind in kinds and fault.members for fault in one.faults)]
 
 
+def _can_fail_over(scenario: Scenario, kinds: Collection[str]) -> bool:
+    return "pause-program" in kinds and any(isinstance(wanted, ELECTIONS) for wanted in scenario.properties)
+
+
 def _with_fail_over(first: Round, role: str, scenario: Scenario, kinds: Collection[str]) -> Round:
     """Returns the round, followed by a pause of the role's copies if the service has an election. A fault that leaves a copy unable to
-    take over shows no damage until that copy is needed."""
-    if "pause-program" not in kinds or not any(isinstance(wanted, ELECTIONS) for wanted in scenario.properties):
+    take over shows no damage until that copy is needed. A grace period moves to the pause, which then need not wait for it."""
+    if not _can_fail_over(scenario, kinds):
         return first
-    pause = Fault("pause-program", first.length_s + SHORTEST_S, SHORTEST_S, (role,), past_lease=True, settle=True)
-    return dataclasses.replace(first, faults=[*first.faults, pause])
+    grace_s = max(fault.grace_s for fault in first.faults)
+    pause = Fault("pause-program", first.length_s + SHORTEST_S, SHORTEST_S, (role,), past_lease=True, settle=True, grace_s=grace_s)
+    return dataclasses.replace(first, faults=[*(dataclasses.replace(fault, settle=not grace_s) for fault in first.faults), pause])
 
 
 def _all_for(kind: str, scenario: Scenario) -> tuple[str, ...]:
@@ -97,7 +102,7 @@ def service_rounds(seed: int, scenario: Scenario, kinds: Collection[str], member
         *depose("kill", "kill-program"),
         *depose("partition", "partition-program", FOR_S + overlap_s),
         *depose("kill the first process of", PARENT, FOR_S + overlap_s),
-        *(_round(f"{kind} a member that is in use", Fault(kind, 0, FOR_S, (USED_MEMBER,), past_lease=True)) for kind in ("partition", "pause")),
+        *(_round(f"{kind} a member that is in use", Fault(kind, 0, FOR_S + overlap_s, (USED_MEMBER,), past_lease=True)) for kind in ("partition", "pause")),
     ]
     has_readers = any(isinstance(wanted, OF_COPIES) for wanted in scenario.properties)
     has_cache = any(isinstance(wanted, Cache) for wanted in scenario.properties)
@@ -117,8 +122,9 @@ def service_rounds(seed: int, scenario: Scenario, kinds: Collection[str], member
         if kind.needs_preload and (copies := _all_for(kind.name, scenario))
     ]
     silenced = (LEADING_COPY,) if leaders and not has_readers else _half(dice, scenario)
+    outage = Fault("kill", 0, LONG_OUTAGE_S, tuple(members), grace_s=SLOW_RETURN_S)
     lasts = [
-        _round(f"stop the store for {LONG_OUTAGE_S:g} s", Fault("kill", 0, LONG_OUTAGE_S, tuple(members), grace_s=SLOW_RETURN_S), is_last=True),
+        *then(LEADING_COPY, _round(f"stop the store for {LONG_OUTAGE_S:g} s", outage, is_last=True)),
         _round("let connections die silently", Fault("blackhole-program", 0, BLACKHOLE_S, silenced, grace_s=SLOW_RETURN_S), is_last=True),
     ]
     needs_connections = not leaders or has_cache
@@ -141,27 +147,41 @@ def chosen_steps(steps: Sequence[Step], scenario: Scenario) -> tuple[list[Step],
     return ranked[:STEPS_MAX], ranked[STEPS_MAX:]
 
 
+def _rounds_at(step: Step, name: str, scenario: Scenario, kinds: Collection[str]) -> Iterator[Round]:
+    """A kill after a read equals one after the previous write. An etcd client discards an answer that is past its deadline, so a pause after
+    a read shows less than one before the next request. A ZooKeeper client instead loses that next request with its session."""
+    (copies,) = (tuple(program.names()) for program in scenario.programs if program.name == step.program)
+    has_cache = any(isinstance(wanted, Cache) and wanted.program == step.program for wanted in scenario.properties)
+    after = Fault(LOSING, 0, SHORTEST_S, copies, after=step.pattern, changed=step.changed, restart=not step.recurs)
+    pause_after = dataclasses.replace(after, kind="pause-program", past_lease=True, past_changes=has_cache)
+    pause_before = dataclasses.replace(pause_after, before=step.pattern, after="", changed=False)
+    has_key = " " in step.pattern
+
+    def tested(verb: str, fault: Fault) -> Round:
+        """The rounds for the leader cover a pause in its work."""
+        first = _round(f"{verb} {name}", fault, step=step)
+        return first if fault.past_lease and step.is_watched else _with_fail_over(first, OTHER_COPIES, scenario, kinds)
+
+    if has_key:
+        yield _round(f"pause before {name}", pause_before, step=step)
+    if has_key and not step.is_watched and len(copies) > 1 and _can_fail_over(scenario, kinds):
+        # The leader goes away between two requests of a standby, which then has to take over.
+        others = Fault("pause-program", SHORTEST_S / 2, FOR_S, (OTHER_COPIES,), past_lease=True)
+        yield _round(f"pause all copies before {name}", dataclasses.replace(pause_before, past_lease=False), others, step=step)
+    yield tested("lose the answer to", after)
+    if step.changed or step.pattern == "LeaseGrant" or (has_key and step.pattern[0].islower()):
+        yield tested("pause after", pause_after)
+    if step.changed:
+        yield _round(f"kill after {name}", dataclasses.replace(after, kind="kill-program"), step=step)
+
+
 def request_rounds(steps: Sequence[Step], scenario: Scenario, kinds: Collection[str]) -> list[Round]:
-    """Returns the rounds for each request. It leaves out the faults that equal another one for the store: a pause before a read is a pause
-    after the previous request, and a kill after a read is one after the previous write."""
-    copies = {program.name: tuple(program.names()) for program in scenario.programs}
-    rounds = []
+    """Returns the rounds for each request, each schedule only once."""
+    changing = {(step.program, step.pattern) for step in steps if step.changed}
+    rounds: dict[tuple[Fault, ...], Round] = {}
     for step in steps:
-        name = f"{step.pattern} of {step.program}" + ("" if step.recurs else " after a restart")
-        after = Fault("", 0, SHORTEST_S, copies[step.program], after=step.pattern, changed=step.changed, restart=not step.recurs)
-        has_cache = any(isinstance(wanted, Cache) and wanted.program == step.program for wanted in scenario.properties)
-        pause = dataclasses.replace(after, kind="pause-program", past_lease=True, past_changes=has_cache)
-        faults = {}
-        if step.changed and (step.recurs or step.is_watched):
-            faults["pause before"] = dataclasses.replace(pause, before=step.pattern, after="", changed=False)
-        faults["lose the answer to"] = dataclasses.replace(after, kind=LOSING)
-        if " " in step.pattern or step.pattern == "LeaseGrant":  # the answer is about a key or a lease, and can become stale
-            faults["pause after"] = pause
-        if step.changed:
-            faults["kill after"] = dataclasses.replace(after, kind="kill-program")
-        for verb, fault in faults.items():
-            # A new process has no damage, and the rounds for the leader cover a pause in its work.
-            is_covered = fault.kind == "kill-program" or (fault.past_lease and step.is_watched)
-            first = _round(f"{verb} {name}", fault, step=step)
-            rounds.append(first if is_covered else _with_fail_over(first, OTHER_COPIES, scenario, kinds))
-    return _possible(rounds, kinds)
+        is_failure = not step.changed and (step.program, step.pattern) in changing
+        name = f"{'a failing ' if is_failure else ''}{step.pattern} of {step.program}{'' if step.recurs else ' after a restart'}"
+        for one in _rounds_at(step, name, scenario, kinds):
+            rounds.setdefault(tuple(one.faults), one)
+    return _possible(list(rounds.values()), kinds)

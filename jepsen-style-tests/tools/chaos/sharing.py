@@ -31,6 +31,12 @@ def _is_written_or_locked(pid: int, number: str) -> bool:
     return False
 
 
+def _has_written_to_disk(pid: int) -> bool:
+    with contextlib.suppress(OSError), open(f"/proc/{pid}/io", encoding="utf-8") as file:
+        return any(line.startswith("write_bytes") and int(line.split()[1]) for line in file)
+    return False
+
+
 def _foreign_socket(inodes: Collection[str], own_ports: Collection[int]) -> str:
     for table in ("/proc/net/tcp", "/proc/net/tcp6"):
         with contextlib.suppress(OSError), open(table, encoding="utf-8") as file:
@@ -51,33 +57,37 @@ def _files_below(top: str, depth: int) -> Iterator[os.DirEntry[str]]:
 
 
 def _changed_file(tops: dict[str, int], named: Collection[str], since: float) -> str:
-    """Returns a file that has changed and is closed again. An open one is either known already, or belongs to another process."""
+    """Returns a file that has changed and is closed again. An open one is either known already, or belongs to another process.
+    Each JVM has a file of its own in hsperfdata_USER."""
     paths = [*named, *(entry.path for top, depth in tops.items() for entry in itertools.islice(_files_below(top, depth), ENTRIES_MAX))]
     changed = set()
     for path in paths:
         with contextlib.suppress(OSError):
-            if os.path.isfile(path) and os.stat(path).st_mtime >= since:
+            if "hsperfdata_" not in path and os.path.isfile(path) and os.stat(path).st_mtime >= since:
                 changed.add(os.path.realpath(path))
     if changed:
         changed -= {target for pid in filter(str.isdigit, os.listdir("/proc")) for _, target in _descriptors(pid)}
     return min(changed, default="")
 
 
-def shared_resource(copies: Sequence[Machine], own_directory: str, own_ports: Collection[int], since: float, scenario_directory: str) -> str:
+def shared_resource(copies: Sequence[Machine], own_directory: str, own_ports: Collection[int], since: float, scenario_directory: str | None) -> str:
     """Returns a port, server or file that the copies use and that the run has not given them, or "". `since` is the wall-clock time of
-    their start. A file that another process has changed meanwhile may be taken for theirs."""
+    their start. A file that another process has changed meanwhile may be taken for theirs. Without `scenario_directory`, closed files do not count."""
     own_directory = os.path.realpath(own_directory)
     inodes = set()
-    for pid in (pid for copy in copies for pid in descendants(copy.pid)):
+    pids = [pid for copy in copies for pid in descendants(copy.pid)]
+    for pid in pids:
         for number, target in _descriptors(pid):
             if target.startswith("socket:["):
                 inodes.add(target.removeprefix("socket:[").removesuffix("]"))
             is_private = target.startswith((own_directory, *SYSTEM)) or target.endswith(" (deleted)") or str(pid) in os.path.basename(target)
             if target.startswith("/") and not is_private and _is_written_or_locked(pid, number):
                 return f"the file {target}"
-    if socket := _foreign_socket(inodes, own_ports):
+    if (socket := _foreign_socket(inodes, own_ports)) or scenario_directory is None:
         return socket
     words = [word for copy in copies for word in (*copy.spec.command[1:], *copy.spec.env.values())]
     named = {path for word in words for path in re.findall(r"(?<![\w}/])/[^\s:;,'\"{}]+", word)}
     tops = {tempfile.gettempdir(): 0} | dict.fromkeys((*sorted(named), scenario_directory, os.getcwd()), DEPTH_MAX) if copies else {}
+    if any(map(_has_written_to_disk, pids)):  # other programs change files here all the time
+        tops |= dict.fromkeys((tempfile.gettempdir(), "/var/tmp", os.path.expanduser("~")), DEPTH_MAX)
     return f"the file {path}" if (path := _changed_file(tops, named, since)) else ""

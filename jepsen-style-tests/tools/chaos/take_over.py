@@ -4,7 +4,7 @@ import bisect
 import re
 from typing import Protocol, Sequence
 
-from chaos.evidence import Evidence, Outcome
+from chaos.evidence import Evidence, Outcome, reached_by
 from chaos.overload import AMPLE_S
 
 DISABLING = ("pause-program", "cut-program", "disconnect-program", "kill-program", "power-loss-program")
@@ -42,18 +42,25 @@ def _has_successor(leader: str, hit: Sequence[str], evidence: Evidence) -> bool:
 def missed_take_over(signs: Sequence[tuple[float, str | None]], evidence: Evidence, election: Election, checked: int, unit: str) -> Outcome | None:
     """Reports the first fault of a leader in which no copy led for too long. `signs` are the sorted times at which a copy wrote or answered
     as the leader, with that copy if it is known."""
+    if evidence.writers is None and not election.lease:
+        return None  # earlier releases did not record the lease
     lease_s = election.lease or evidence.lease_s or LEASE_ASSUMED_S
-    limit_s = take_over_s(lease_s, max(election.within, evidence.within_s), evidence.startup_s)
-    for (from_s, to_s), hit in evidence.lone_faults(DISABLING):
+    for (from_s, to_s), fault in evidence.lone_faults(DISABLING):
+        hit = reached_by(fault)
+        limit_s = take_over_s(lease_s, max(election.within, evidence.within_s) + fault.get("grace_s", 0.0), evidence.startup_s)
         position = bisect.bisect(signs, from_s + CLAIMS_FOR_S, key=lambda sign: sign[0])
         led_s, leader = signs[position - 1] if position else (0.0, None)
-        if leader is None or leader not in hit or not _has_successor(leader, hit, evidence):
+        if leader is None or not hit or not _has_successor(leader, hit, evidence):
+            continue
+        has_restarted = any(led_s < life.from_s <= from_s for life in evidence.lives.get(leader, ()))
+        if leader not in hit and not has_restarted:
             continue
         # A copy that is cut off may claim to lead until it notices that its lease has expired.
         later = [(at_s, copy) for at_s, copy in signs[position:] if at_s < to_s]
-        until_s = next((at_s for at_s, copy in later if copy != leader), to_s)
+        until_s = next((at_s for at_s, copy in later if copy != leader or leader not in hit), to_s)
         if until_s - from_s < limit_s or any(copy == leader and from_s + limit_s < at_s < to_s - CLAIMS_FOR_S for at_s, copy in later):
             continue
+        healthy = [copy for copy in evidence.copies_of(_program_of(leader)) if copy not in hit]
         assumed = "" if election.lease or evidence.lease_s else "; the store has no lease, so set `lease` if yours is longer"
         return Outcome(
             "FAIL",
@@ -61,8 +68,8 @@ def missed_take_over(signs: Sequence[tuple[float, str | None]], evidence: Eviden
             checked,
             unit,
             from_s + limit_s,
-            [copy for copy in evidence.copies_of(_program_of(leader)) if copy not in hit],
-            [(led_s, f"{leader} led"), (from_s, f"{leader} was disabled, while other copies and all members were healthy")],
+            healthy,
+            [(led_s, f"{leader} led"), (from_s, f"{' and '.join(healthy)} and all members were healthy from here on")],
             [] if until_s - from_s >= limit_s + AMPLE_S else [(from_s + lease_s, until_s)],
         )
     return None

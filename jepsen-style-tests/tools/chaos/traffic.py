@@ -4,7 +4,7 @@ import collections
 import dataclasses
 import re
 import threading
-from typing import Mapping, Sequence
+from typing import Collection, Mapping, Sequence
 
 from cluster import Faults
 
@@ -12,6 +12,7 @@ from chaos.evidence import Keys
 from chaos.scenario import TREE
 
 NAMES_MAX = 2000  # that are kept for learning the work loops
+REVISIONS_MAX = 20  # the latest of each of them
 SIBLINGS_MAX = 5  # more keys than this in one directory are taken for data, and count as one request
 
 
@@ -48,6 +49,7 @@ class Traffic:
     def __init__(self, relay: Faults | None, programs: Mapping[str, str], watched: Sequence[Keys] = ()):
         self._watched = watched
         self._watched_patterns: set[str] = set()
+        self._revisions: dict[str, collections.deque[int]] = collections.defaultdict(lambda: collections.deque(maxlen=REVISIONS_MAX))  # by pattern
         self._relay = relay
         self._programs = programs
         self._lock = threading.Lock()
@@ -68,6 +70,7 @@ class Traffic:
                 name = request.program, pattern_of(request.name), request.changed
                 if name in self._counts or len(self._counts) < NAMES_MAX:
                     self._counts[name] = self._counts.get(name, 0) + 1
+                    self._revisions[name[1]].append(request.revision)
                     if any(_key_of(request.name) in keys for keys in self._watched):
                         self._watched_patterns.add(name[1])
 
@@ -79,12 +82,13 @@ class Traffic:
         """Returns true if the relay has discarded the answer to the write of this revision."""
         return revision in self._unanswered
 
-    def steps(self) -> list[Step]:
-        """Returns the different requests so far, in the order of their first use."""
+    def steps(self, watched_revisions: Collection[int] = ()) -> list[Step]:
+        """Returns the different requests so far, in the order of their first use. A transaction can write a watched key beside the one
+        in its name, which the revisions of these keys show."""
         self.collect()
         with self._lock:
             seen = [(self._programs[copy], copy, pattern, changed, count) for (copy, pattern, changed), count in self._counts.items()]
-            watched = set(self._watched_patterns)
+            watched = self._watched_patterns | {pattern for pattern, revisions in self._revisions.items() if any(one in watched_revisions for one in revisions)}
         siblings = collections.Counter((program, _directory(pattern)) for program, pattern in {(one[0], one[2]) for one in seen})
         counts: dict[tuple[str, str, bool, bool], collections.Counter[str]] = collections.defaultdict(collections.Counter)
         for program, copy, pattern, changed, count in seen:

@@ -157,6 +157,20 @@ class TakeOverTest(JudgedTest):
         self.judged("PASS", "", cut, successor_s=30, within_s=25)
         self.judged("PASS", "", cut, successor_s=30, startup_s=15)
 
+    def test_a_grace_period_extends_the_limit(self):
+        self.judged("PASS", "", [fault("cut-program", 2, 40, "w-1") | {"grace_s": 30}], successor_s=30)
+
+    def test_the_limit_starts_when_the_standby_is_healthy_again(self):
+        faults = [fault("pause-program", 1.5, 20, "w-2"), fault("pause-program", 2, 40, "w-1")]
+        self.judged("PASS", "", faults, successor_s=33)
+        self.assertEqual(self.judged("FAIL", "took over", faults)["at_s"], 34)
+
+    def test_a_leader_that_has_restarted_must_be_replaced_too(self):
+        self.judged("FAIL", "took over", [fault("pause-program", 3, 40, "w-2")], lives={"w-1": [Life(0, 2.5), Life(2.6, 50)]})
+
+    def test_a_record_of_an_earlier_release_has_no_lease_to_judge_by(self):
+        self.judged("PASS", "", [fault("cut-program", 2, 40, "w-1")], successor_s=38, writers=None, lease_s=0, leaders={"k": {5: "w-1", 7: "w-2"}})
+
     def test_no_successor_is_required_without_a_healthy_copy_and_store(self):
         for faults in (
             [fault("cut-program", 2, 15, "w-1")],
@@ -173,7 +187,7 @@ class TakeOverTest(JudgedTest):
     def test_copies_that_elect_by_themselves_need_a_majority(self):
         answers = {"w-1": [Answer(at_s, at_s + 0.1, not 2 < at_s < 40) for at_s in range(50)]}
         for copies, verdict in ((COPIES, "UNKNOWN"), (COPIES | {"w-3": []}, "FAIL")):
-            evidence = record(lines=copies, answers=answers, faults=[fault("pause-program", 2.5, 40, "w-1")], calms=[(40, 49)])
+            evidence = record(lines=copies, answers=answers, faults=[fault("pause-program", 2.5, 40, "w-1")], calms=[(40, 49)], writers={})
             self.expect(verdict, "", LeaderProbe("w", ["probe"]), evidence)
 
 

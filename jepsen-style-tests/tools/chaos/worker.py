@@ -32,6 +32,13 @@ class Up:
 
 
 @dataclasses.dataclass(frozen=True)
+class Shares:
+    """See `Dealer.shares`."""
+
+    resource: str
+
+
+@dataclasses.dataclass(frozen=True)
 class Finished:
     """The last message of a run that was carried out."""
 
@@ -66,6 +73,9 @@ class _Dealer:
 
     def up(self, is_up: bool, shared: str) -> None:
         self._connection.send(Up(is_up, shared))
+
+    def shares(self, resource: str) -> None:
+        self._connection.send(Shares(resource))
 
     def next_round(self, progress: Progress, wait: Callable[[float], None]) -> Round | None:
         self._connection.send(progress)
@@ -107,10 +117,10 @@ class Worker:
         self.state = State.STARTING
         self._send(checks_sharing)
 
-    def receive(self) -> Up | Progress | Finished | Failed:
+    def receive(self) -> Up | Shares | Progress | Finished | Failed:
         """Blocks until the next message."""
         try:
-            message: Up | Progress | Finished | Failed = self.connection.recv()
+            message: Up | Shares | Progress | Finished | Failed = self.connection.recv()
         except (EOFError, OSError):
             self._process.join(END_WITHIN_S)
             return Failed(f"the process of a cluster has exited with status {self._process.exitcode}")

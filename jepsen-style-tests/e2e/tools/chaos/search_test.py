@@ -21,9 +21,10 @@ from e2e.support.settings import CHAOS
 SHOP = """
 import os, socket, time, uuid
 from store_client import FIXED, Store, StoreError, created_at, encode, put
-server = os.environ.get("PORT") and socket.create_server(("127.0.0.1", int(os.environ["PORT"])))
-store = Store()
+store, server, began = Store(), None, time.monotonic()
 while True:
+    if "PORT" in os.environ and not server and time.monotonic() >= began + int(os.environ["LATE"]):
+        server = socket.create_server(("127.0.0.1", int(os.environ["PORT"])), reuse_port=True)
     order = uuid.uuid4()
     store.retry("kv/range", key=encode("price"))
     while True:
@@ -75,8 +76,8 @@ class SearchTest(unittest.TestCase):
         self.assertIn(done.returncode, (0, 1, 2), self.output)
         return json.loads((self.folder / "result.json").read_text())
 
-    def run_service(self, code, properties, *options, copies=1):
-        program = {"command": [sys.executable, "-B", "-c", code], "copies": copies, "env": {"PYTHONPATH": catalogue.GALLERY}}
+    def run_service(self, code, properties, *options, **fields):
+        program = {"command": [sys.executable, "-B", "-c", code], "env": {"PYTHONPATH": catalogue.GALLERY}, **fields}
         (self.folder / "s.yaml").write_text(json.dumps({"programs": {"w": program}, "properties": properties}))
         return self.chaos("run", "--scenario=s.yaml", "--members=1", "--seed=1", *options)
 
@@ -101,10 +102,22 @@ class SearchTest(unittest.TestCase):
     def test_a_fixed_port_gets_one_cluster_and_a_short_time_names_the_missing_rounds(self):
         (port,) = reserve_ports(1)
         self.addCleanup(port.release)
-        result = self.run_service(SHOP, ONCE, "--faults=lose-program-answers,kill", "--env=FIXED=1", f"--env=PORT={port.number}", "--time=5s")
+        result = self.run_service(SHOP, ONCE, "--faults=lose-program-answers,kill", "--env=FIXED=1", f"--env=PORT={port.number}", "--env=LATE=0", "--time=5s")
         self.assertIn(f"one cluster at a time, because the programs may share port {port.number}", self.output)
         self.assertEqual((result["verdict"], len(result["clusters"])), ("UNKNOWN", 1), self.output)
         self.assertIn("stop the store for 45 s", result["properties"][-1]["explanation"])
+
+    def test_a_port_that_is_bound_later_makes_the_run_start_over_alone(self):
+        (port,) = reserve_ports(1)
+        self.addCleanup(port.release)
+        result = self.run_service(SHOP, ONCE, "--faults=lose-program-answers", "--env=FIXED=1", f"--env=PORT={port.number}", "--env=LATE=2")
+        self.assertIn(f"may share port {port.number}", self.output)
+        self.assertEqual((result["verdict"], len(result["clusters"])), ("PASS", 1), self.output)
+
+    def test_the_calm_round_waits_for_a_service_that_is_ready_before_it_writes(self):
+        code = "import time; print('ready'); time.sleep(5)" + SHOP
+        result = self.run_service(code, ONCE, "--faults=lose-program-answers", "--reduce-time=0", ready={"line": "ready"})
+        self.assertEqual(result["verdict"], "FAIL", self.output)
 
     def test_a_process_may_exit_at_an_error_of_its_first_requests_only(self):
         for request, restart, fixed, verdict in (("Range settings", True, 1, "PASS"), ("Put beat", False, 0, "FAIL")):
