@@ -2,6 +2,7 @@
 
 import dataclasses
 import itertools
+import math
 from typing import Any, Callable, Collection, Iterator, Sequence
 
 from chaos.evidence import Outcome
@@ -44,6 +45,7 @@ class Campaign:
         self._pending = [CALM, *service_rounds(seed, scenario, kinds, members), *next(self._draws)]
         self._seats: list[Seat] = []
         self._missed: list[Round] = []
+        self._cut_short: list[Round] = []
         self._used_s = 0.0  # by the cluster that got the last ordinary round
         self._took_s = self._expected_s = 0.0  # of the rounds so far
 
@@ -126,6 +128,12 @@ class Campaign:
         self._used_s = max(0.0, self._used_s - sum(one.length_s + self._rest_s for one in again))
         self._seats.remove(seat)
 
+    def leave(self, seat: Seat) -> None:
+        """Takes the end of a cluster whose result counts."""
+        if seat.since_s is not None:
+            self._cut_short.append(seat.rounds[-1])
+            seat.since_s = None
+
     def _learn(self, progress: Progress) -> None:
         steps, untried = chosen_steps(progress.steps, self._scenario)
         self.untried = [step.pattern for step in untried]
@@ -177,8 +185,13 @@ class Campaign:
     def verdict(self) -> dict[str, Any]:
         """Returns the check that no round for the service was left out, as the result has it."""
         reasons = []
-        if left_out := _names([one for one in self._pending if not one.is_random]):
-            reasons.append(f"--time left no time for these rounds, so raise it or leave it out: {left_out}")
+        left_out = [one for one in self._pending if not one.is_random]
+        if self._cut_short:
+            reasons.append(f"a cluster stopped for a violation that did not stand, so these rounds are missing: {_names([*self._cut_short, *left_out])}")
+        elif left_out:
+            played = [one for seat in self._seats for one in seat.rounds if one.faults and not one.is_random]
+            needed_s = sum(one.length_s + self._rest_s for one in (*played, *left_out))
+            reasons.append(f"--time left no time for these rounds; leave it out, or give up to {math.ceil(needed_s)}s: {_names(left_out)}")
         if missed := _names(self._missed):
             reasons.append(f"the request of these rounds did not come: {missed}")
         untried = f"no fault at the requests {listed(self.untried)}" if self.untried else ""

@@ -2,6 +2,7 @@
 
 import os
 import pathlib
+import re
 import subprocess
 import sys
 import tempfile
@@ -105,6 +106,14 @@ class CampaignTest(unittest.TestCase):
         verdict = self.play(1, limit_s=12)[0].verdict()
         self.assertEqual(verdict["verdict"], "UNKNOWN")
         self.assertIn("compact while copies are disconnected", verdict["explanation"])
+        self.assertEqual(self.play(1, limit_s=int(re.search(r"give up to (\d+)s", verdict["explanation"])[1]))[0].verdict()["verdict"], "PASS")
+
+    def test_a_cluster_that_ends_in_its_round_gives_unknown_and_blocks_no_other(self):
+        campaign = Campaign(1, SCENARIO, USUAL, MEMBERS, 6, None, lambda: 0)
+        self.assertIs(campaign.deal(seat := campaign.seat(), False), CALM)
+        campaign.leave(seat)
+        self.assertFalse(campaign.is_learning)
+        self.assertIn(f"are missing: {CALM.name}", campaign.verdict()["explanation"])
 
     def test_a_long_time_is_filled_with_random_rounds(self):
         for clusters in (1, 3):

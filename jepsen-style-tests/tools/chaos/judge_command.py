@@ -1,6 +1,7 @@
 """`conclave-chaos judge`: checks a saved run again, without a cluster. It never runs a command that a saved file names."""
 
 import argparse
+import dataclasses
 import json
 import os
 import pathlib
@@ -46,6 +47,7 @@ def _judge_service(directory: str, number: int, recorded: list[tuple[Any, Verdic
     path = edited or os.path.join(directory, history.numbered("scenario.yaml", number))
     properties = scenario.load(path).properties
     evidence = Evidence.from_dict(_read_json(directory, history.numbered("service.json", number)))
+    evidence = dataclasses.replace(evidence, within_s=max((wanted.within for wanted in properties), default=0.0))
     verdicts = []
     for wanted, definition in zip(properties, history.definitions(pathlib.Path(path).read_bytes()), strict=True):
         if isinstance(wanted, Command):

@@ -11,10 +11,10 @@ from typing import Sequence
 from chaos import crashes, merge
 from chaos.campaign import Campaign, Seat
 from chaos.capacity import WINDOW_S, Capacity
-from chaos.display import Display
+from chaos.display import Display, plain
 from chaos.headline import counted
 from chaos.history import History
-from chaos.run import Plan, Progress
+from chaos.run import WORST_FIRST, Plan, Progress
 from chaos.schedule import Schedule
 from chaos.worker import Failed, Finished, Shares, State, Up, Worker
 
@@ -56,9 +56,16 @@ class _Cluster:
     worker: Worker
     seat: Seat | None
     history: History
-    is_first: bool
+    is_up: bool = False
     up_at: float = 0.0
     has_had_neighbours: bool = False
+
+
+def _reason(message: Finished | Failed) -> str:
+    if isinstance(message, Failed):
+        return message.reason
+    checks = sorted(message.result["properties"], key=lambda check: WORST_FIRST.index(check["verdict"]))
+    return str(checks[0]["explanation"]) if checks else ""
 
 
 class Pool:
@@ -71,6 +78,8 @@ class Pool:
         self._limit = jobs_max or 1
         self._is_parallel = self._limit > 1  # stays true if the limit is lowered later
         self._decides = jobs_max is None  # until the first service is up
+        self._has_twin = jobs_max is not None  # the service is known to run on two clusters at once
+        self._suspects: list[tuple[_Cluster, Finished | Failed]] = []  # clusters on which it has not started before that
         self._display = display
         self._clusters: list[_Cluster] = []
         self._reported = 0  # jobs
@@ -86,7 +95,8 @@ class Pool:
 
     def finish(self, job: Job) -> Finished:
         """Blocks until the job is complete, while later ones may begin. Raises ClusterFailed if a run cannot be carried out."""
-        while self._of(job) or self._wanted(job):
+        while self._of(job) or self._wanted(job) or self._suspects:
+            self._judge_suspects()
             self._capacity.measure()
             self._start_cluster()
             ready = multiprocessing.connection.wait([cluster.worker.connection for cluster in self._clusters], LOOK_EVERY_S)
@@ -118,7 +128,7 @@ class Pool:
     def _start_cluster(self) -> None:
         job = next(filter(self._wanted, self._jobs), None)
         is_held = self._decides and job is not None and 0 < job.clusters <= CLUSTERS_HELD
-        if job is None or (len(self._clusters) >= self._limit and not is_held):
+        if job is None or self._suspects or (len(self._clusters) >= self._limit and not is_held):
             return
         starting = sum(cluster.worker.state is State.STARTING or time.monotonic() < cluster.up_at + WINDOW_S for cluster in self._clusters)
         least = CLUSTERS_MIN if job.campaign is not None else 1
@@ -132,7 +142,7 @@ class Pool:
             display = Display(sys.stderr if job is self._jobs[0] and job.clusters == 1 else io.StringIO(), has_notes=False)
             own = job.history.of_cluster(job.clusters)
         seat = job.campaign.seat() if job.campaign is not None else None
-        self._clusters.append(_Cluster(job, Worker(job.plan, job.schedule, display, own), seat, own, job.clusters == 1))
+        self._clusters.append(_Cluster(job, Worker(job.plan, job.schedule, display, own), seat, own))
         if not is_held:
             self._release(self._clusters[-1])
 
@@ -155,15 +165,10 @@ class Pool:
         self._clusters.remove(cluster)
 
     def _receive(self, cluster: _Cluster) -> None:
-        message = cluster.worker.receive()
-        job, is_starting = cluster.job, cluster.worker.state is State.STARTING
-        if is_starting and cluster.has_had_neighbours and not cluster.is_first and not (isinstance(message, Up) and message.is_up):
-            self._abort([cluster])
-            self._replay(cluster, len(self._clusters), "the service did not start on a further cluster")
-        elif isinstance(message, Failed):
-            raise ClusterFailed(message.reason)
-        elif isinstance(message, Up):
-            cluster.worker.state, cluster.up_at = State.WORKING, time.monotonic()
+        message, job = cluster.worker.receive(), cluster.job
+        if isinstance(message, Up):
+            cluster.worker.state, cluster.up_at, cluster.is_up = State.WORKING, time.monotonic(), message.is_up
+            self._has_twin |= message.is_up and not self._decides
             self._decide(message)
         elif isinstance(message, Shares):
             self._begin_alone(message.resource)
@@ -173,7 +178,28 @@ class Pool:
                 self._display.note(self._prefix(job) + finished.name + (" (its request did not come)" if message.has_missed else ""))
         else:
             self._remove(cluster)
-            self._take_result(cluster, message)
+            if self._may_share(cluster):
+                self._suspects.append((cluster, message))
+            else:
+                self._take_result(cluster, message)
+
+    def _may_share(self, cluster: _Cluster) -> bool:
+        """Returns true if the service has not started there, and has never run on two clusters."""
+        return self._is_parallel and not self._has_twin and not cluster.is_up
+
+    def _judge_suspects(self) -> None:
+        """A failed start is the service's own fault if it has started on another further cluster."""
+        if not self._suspects or any(cluster.worker.state is State.STARTING for cluster in self._clusters):
+            return
+        suspects, self._suspects = self._suspects, []
+        if self._has_twin:
+            for cluster, message in suspects:
+                self._take_result(cluster, message)
+            return
+        for cluster, _ in suspects:
+            if cluster.seat is not None:
+                cluster.history.discard()
+        self._begin_alone(f"something, as they did not start on a second cluster ({plain(_reason(suspects[0][1]))})")
 
     def _decide(self, up: Up) -> None:
         if self._decides and up.shared:
@@ -201,7 +227,7 @@ class Pool:
 
     def _deal(self, cluster: _Cluster) -> None:
         campaign, seat = cluster.job.campaign, cluster.seat
-        if campaign is None or seat is None:
+        if campaign is None or seat is None or self._may_share(cluster):
             cluster.worker.deal(None)
             return
         working = sum(other.worker.state is not State.ENDING for other in self._clusters)
@@ -212,26 +238,26 @@ class Pool:
         elif (dealt := campaign.deal(seat, self._is_parallel)) is not None or not campaign.is_learning or any(one.is_last for one in seat.rounds):
             cluster.worker.deal(dealt)
 
-    def _take_result(self, cluster: _Cluster, part: Finished) -> None:
-        job = cluster.job
-        was_slowed = any(check["verdict"] == "UNKNOWN" and check.get("misses") for check in part.result["properties"])
-        if was_slowed and cluster.seat is not None and cluster.has_had_neighbours and job.may_replay and part.result["verdict"] != "FAIL":
-            job.may_replay = False
-            cluster.history.discard()
-            self._replay(cluster, max(CLUSTERS_MIN, len(self._clusters) // 2), "the machine was overloaded")
-            return
+    def _take_result(self, cluster: _Cluster, part: Finished | Failed) -> None:
+        if isinstance(part, Failed):
+            raise ClusterFailed(part.reason)
+        job, seat = cluster.job, cluster.seat
+        if job.campaign is not None and seat is not None and part.result["verdict"] != "FAIL":
+            was_slowed = seat.since_s is not None or any(check["verdict"] == "UNKNOWN" and check.get("misses") for check in part.result["properties"])
+            if was_slowed and cluster.has_had_neighbours and self._is_parallel and job.may_replay:
+                job.may_replay = False
+                job.campaign.replay(seat)
+                cluster.history.discard()
+                self._limit = min(self._limit, max(CLUSTERS_MIN, len(self._clusters) // 2))
+                self._display.line(f"repeating some rounds with at most {counted(self._limit, 'cluster')} at a time, because the machine was overloaded")
+                return
+            job.campaign.leave(seat)
         job.parts.append(part)
         failed = {check["name"] for check in part.result["properties"] if check["verdict"] == "FAIL"}
         if cluster.has_had_neighbours and (crashes.NAME in failed or (failed and not part.result["faults"])):
             self._display.line("several clusters ran at once; if your programs need a port or a file for themselves, give --jobs 1")
         if job.is_stopped:
             self._abort(self._of(job))
-
-    def _replay(self, cluster: _Cluster, limit: int, why: str) -> None:
-        self._limit = max(1, min(self._limit, limit))
-        self._display.line(f"using at most {counted(self._limit, 'cluster')} at a time, because {why}")
-        if cluster.job.campaign is not None and cluster.seat is not None:
-            cluster.job.campaign.replay(cluster.seat)
 
     # ---- Results. ----
 

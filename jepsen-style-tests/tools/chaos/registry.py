@@ -38,7 +38,8 @@ class Registry:
         return (self.lease or store_lease_s or LEASE_ASSUMED_S) + self.within
 
     def entries(self, evidence: Evidence) -> list[Entry]:
-        """Returns the entries in the order of their start. A key belongs to the copy that it or its value names, or else to its last writer."""
+        """Returns the entries in the order of their start. A key belongs to the copy that it or its value names, or else to its last writer.
+        The parent of another key is no entry."""
         copies = evidence.copies_of(self.program)
         ended: list[Entry] = []
         present: dict[str, Entry] = {}
@@ -50,7 +51,9 @@ class Registry:
                 ended.append(present.pop(key)._replace(to_s=write.at_s))
             if write.value is not None:
                 present.setdefault(key, Entry(write.at_s, math.inf, key, owner))
-        return sorted((entry for entry in (*ended, *present.values()) if entry.copy in (None, *copies)), key=lambda entry: entry.from_s)
+        entries = [entry for entry in (*ended, *present.values()) if entry.copy in (None, *copies)]
+        parents = {entry.key[:end] for entry in entries for end, sign in enumerate(entry.key) if sign == "/"}
+        return sorted((entry for entry in entries if entry.key not in parents), key=lambda entry: entry.from_s)
 
     def registered(self, evidence: Evidence) -> set[str | None]:
         """Returns the copies that have a key at the end of the record."""

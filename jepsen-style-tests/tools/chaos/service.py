@@ -1,6 +1,5 @@
 """The user's service beside a cluster: its programs, the record of their writes, and the verdicts on both."""
 
-import collections
 import contextlib
 import math
 import re
@@ -37,7 +36,9 @@ EXPIRY_SHOWS_S = 2.0  # after its TTL, the loss of a lease has had its effect
 REQUEST_WITHIN_S = 12.0  # for a request of a work loop, which has recurred in a shorter calm round
 OTHERS_WITHIN_S = 5.0  # after a lease, for a write of another copy while one is paused at a request
 LEASELESS_S = 4.0  # a fault of a service without leases outlasts the usual timeouts of requests instead
-MISSED_MIN = 3  # changes of each kind, because a later change of the same key hides a missed one
+MISSED_MIN = 5  # keys that were put, and that were deleted, because a later change of the same key hides a missed one
+MISSED_WITHIN_S = 20.0
+DELETES_WITHIN_S = 5.0  # or else the service deletes nothing
 CALM_S = (3.0, 10.0)  # the shortest and the longest calm round
 
 
@@ -185,17 +186,19 @@ class Service:
         return (lambda: all(condition() for condition in conditions)) if conditions else None
 
     def has_missed_changes(self) -> Callable[[], bool]:
-        """Returns a function that says whether keys of each cache have been put since now, and deleted if the service deletes any."""
+        """Returns a function that says whether several keys of each cache have been put since now, and deleted if the service deletes any."""
         began_s = self._clock()
 
         def has_missed(wanted: Cache) -> bool:
-            writes = [write for _, write in self.present().writes_of(Keys(wanted.prefix, is_prefix=True))]
-            counts = collections.Counter(write.value is None for write in writes if write.at_s > began_s + IN_FLIGHT_S)
-            deletes = any(write.value is None for write in writes) or self._clock() < began_s + CALM_S[0]
-            return counts[False] >= MISSED_MIN and (counts[True] >= MISSED_MIN or not deletes)
+            histories = [writes for key, writes in self._witness.writes().items() if key.startswith(wanted.prefix)]
+            cached = [writes for writes in histories if [write.value for write in writes if write.at_s <= began_s][-1:] not in ([], [None])]
+            put = sum(writes[-1].at_s > began_s and writes[-1].value is not None for writes in histories)
+            deletes = any(write.value is None for writes in histories for write in writes) or self._clock() < began_s + DELETES_WITHIN_S
+            deleted = sum(writes[-1].value is None for writes in cached)
+            return put >= min(MISSED_MIN, len(histories)) and (deleted >= min(MISSED_MIN, len(cached)) or not deletes)
 
         caches = [wanted for wanted in self._properties if isinstance(wanted, Cache)]
-        return seldom(lambda: self._clock() > began_s + CALM_S[1] or all(map(has_missed, caches)), self._clock)
+        return seldom(lambda: self._clock() > began_s + MISSED_WITHIN_S or all(map(has_missed, caches)), self._clock)
 
     def _vanished(self, wanted: Registry, hit: set[str]) -> Callable[[], bool]:
         deadline_s = self._clock() + wanted.vanish_s(self.aim.lease_s()) + AMPLE_S

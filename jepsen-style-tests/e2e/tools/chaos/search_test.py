@@ -114,6 +114,20 @@ class SearchTest(unittest.TestCase):
         self.assertIn(f"may share port {port.number}", self.output)
         self.assertEqual((result["verdict"], len(result["clusters"])), ("PASS", 1), self.output)
 
+    def test_a_service_that_starts_on_no_second_cluster_gets_one(self):
+        code = "import os, socket; lock = socket.socket(socket.AF_UNIX); lock.bind('\\0' + os.getcwd())" + SHOP
+        result = self.run_service(code, ONCE, "--faults=lose-program-answers", "--env=FIXED=1")
+        self.assertRegex(self.output, "did not start on a second cluster .*already in use")
+        self.assertEqual((result["verdict"], len(result["clusters"])), ("PASS", 1), self.output)
+
+    def test_an_exit_at_the_start_on_one_of_several_clusters_fails(self):
+        # Directories are no files that have changed. The first cluster creates `a`, and one of the next two `b`.
+        code = "import os; os.path.isdir('a') or os.mkdir('a') or os.environ.update(FIRST='1')\n"
+        code += "try:\n    'FIRST' in os.environ or os.mkdir('b') or exit('crashed')\nexcept FileExistsError:\n    pass" + SHOP
+        result = self.run_service(code, ONCE, "--faults=lose-program-answers", "--env=FIXED=1")
+        self.assertEqual(result["verdict"], "FAIL", self.output)
+        self.assertIn("crashed", self.output)
+
     def test_the_calm_round_waits_for_a_service_that_is_ready_before_it_writes(self):
         code = "import time; print('ready'); time.sleep(5)" + SHOP
         result = self.run_service(code, ONCE, "--faults=lose-program-answers", "--reduce-time=0", ready={"line": "ready"})
