@@ -21,6 +21,7 @@ from chaos.witness import Witness
 LEASES_READ_MAX = 200
 TAKE_OVER_S = 3.0  # how long to wait for a successor after the lease, in a fault that requires none
 LEADER_WITHIN_S = 10.0  # for the first leader of a service that is ready
+ELECTION_S = 3.0  # a fault of a member can cause an election, after which each lease has its whole TTL again
 OUTAGE_LEASES = 1.5  # a client that cannot reach the store may give up its lease only some time after the TTL
 LEASE_WITHIN_S = 1.0  # for the first lease to appear
 PROBE_MIN_S = 0.5
@@ -182,6 +183,8 @@ class Aim:
         if leadership is not None and (not any(copy.name in hit for copy in self._copies) or leadership.find(self._running(down), lease_s) not in (None, *hit)):
             leadership = None
         margin_s = 0.5 if leadership is None else max(TAKE_OVER_S, leadership.wanted.within)
+        if not is_outage and not any(copy.name in hit for copy in self._copies):
+            margin_s += ELECTION_S
         if leadership is not None and successor_s is not None and any(copy.name not in hit | down for copy in self._copies):
             margin_s = take_over_s(lease_s, successor_s, 0) + AMPLE_S  # so long that no overload explains a miss
         deadline = time.monotonic() + lease_s * (OUTAGE_LEASES if is_outage else 1) + margin_s

@@ -105,7 +105,7 @@ class AimTest(unittest.TestCase):
         self.assertEqual([aim.Aim([], [], [], limit_s).lease_s() for limit_s in (2, 5, 300)], [0, 3, 10])
 
     def test_a_standby_and_an_outage_outlast_the_lease_despite_a_hand_over(self):
-        for hit, is_outage, lasts_s in (({"w-2"}, False, 10), (set(MEMBERS), True, 15)):
+        for hit, is_outage, lasts_s in (({"w-2"}, False, 10), ({"m0"}, False, 13), (set(MEMBERS), True, 15)):
             world = World(self, 3, "w-1", "w-1 by 7")
             world.sleep(1)
             is_outlived = world.aim.lease_outlived(hit, set(), is_outage)
