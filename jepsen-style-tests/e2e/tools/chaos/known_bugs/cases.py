@@ -30,6 +30,7 @@ NEWEST_ETCD = REPOSITORY / "jepsen-style-tests/e2e/compat/differential/newest_et
 UNPRIVILEGED_USER = "nobody"  # PostgreSQL does not run as root
 # By scenario, a pattern for the check that must fail, and for the output that identifies the bug. The slow scenarios come first.
 TWO_LEADERS = r"exactly one copy leads.* both led"
+WRITTEN_TWICE = r"no request is applied twice.* was written twice"
 FAILURES = {
     "patroni": TWO_LEADERS,
     "curator": TWO_LEADERS,
@@ -37,7 +38,18 @@ FAILURES = {
     "go-cache": r"the cache equals the store.* during a fault of a minority",
     "go-election": r"one leader at a time(?s:.*)session expired: true",
     "etcd3gw": r"the cache equals the store.* without a fault",
-    "tooz": None,  # only reported, because a fault rarely hits its race
+    "go-registry": r"the registry lists the live copies(?s:.*)no attempts left",
+    "kazoo-registry": r"the registry lists the live copies(?s:.*)the node exists already",
+    "go-zookeeper-lock": r"the service returns(?s:.*)cannot lock",
+    "kazoo-queue": WRITTEN_TWICE,
+    "node-orders": WRITTEN_TWICE,
+    "etcd3gw-counter": r"no lost update(?s:.*)timed out waiting for the lock",
+    # These are only reported, because the generated faults miss them.
+    "tooz": None,  # a fault rarely hits its race
+    "etcd3-local-reads": None,  # needs a partition of the leader's member while the standby uses another member
+    "etcd3-standby": None,  # needs the leader's lease to expire between two requests of the standby
+    "go-idle-watch": None,  # needs two silent watches in a row while a read succeeds
+    "node-cache": None,  # needs a deletion while the copy is disconnected, and then a compaction
 }
 
 
@@ -63,11 +75,12 @@ def install(case: str, fixed: bool) -> dict[str, str]:
         jars = packages.class_path(HERE / version / "pom.xml")
         subprocess.run(["javac", "-proc:none", "-cp", jars, "-d", BUILT / version, HERE / "Latch.java"], check=True)
         return {"CLASSPATH": f"{BUILT / version}:{jars}"}
-    if case == "node-election":
-        return {"NODE_PATH": str(packages.node_modules(HERE / "package.json"))}
     if case == "patroni":
         return {"PATH": f"{packages.postgres_bin()}:{os.environ['PATH']}", "LC_ALL": "C"}
-    return {"PATH": f"{go_services()}:{os.environ['PATH']}"}
+    variables = {"PATH": f"{go_services()}:{os.environ['PATH']}"}
+    if case.startswith("node-"):
+        variables["NODE_PATH"] = str(packages.node_modules(HERE / "package.json"))
+    return variables
 
 
 def run(case: str, fixed: bool, seed: int, variables: dict[str, str], reports: str | None) -> Result:
