@@ -308,14 +308,16 @@ class Cache:
                 replaced_s[key, store.get(key)], store[key], touched, ended = at_s, value, [key], {}
             for one in touched:
                 cached, stored = cache.get(one), store.get(one)
+                shown = at_s, f"{one} is {_quoted(stored)} in the store, and {_quoted(cached)} in the cache of {copy}" if cached != stored else ""
                 if cached == stored and one in stale:
                     yield end(stale.pop(one), at_s)
                 elif cached != stored and one not in stale:
                     # A cache that was up to date may be ahead of the record, with a value that the key has had before.
                     valid_s = replaced_s.get((one, cached), at_s if (one, cached) in ever_stored else 0.0)
                     since_s = max(ended[one].from_s, valid_s) if one in ended else at_s
-                    shown = f"{one} is {_quoted(stored)} in the store, and {_quoted(cached)} in the cache of {copy}"
-                    stale[one] = Lapse(max(since_s, printed[0][0]), math.inf, f"{one} was out of date in {copy}", [copy], [(at_s, shown)])
+                    stale[one] = Lapse(max(since_s, printed[0][0]), math.inf, f"{one} was out of date in {copy}", [copy], [shown])
+                elif cached != stored:
+                    stale[one] = dataclasses.replace(stale[one], events=[stale[one].events[0], shown])
         yield from (end(lapse, math.inf) for lapse in stale.values())
 
 

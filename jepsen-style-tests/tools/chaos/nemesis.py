@@ -249,6 +249,7 @@ class Nemesis:
         text = f"{hit.names} lost the answer to {request}" if is_done else kind.tells(hit)
         if request and not is_done:
             text += f" {'before' if fault.before else 'after'} {request}"
+        text += ", following a restart of the copies" if fault.restart else ""
         if fault.past_lease and (is_over := self._lease_outlived(fault, hit)):
             self._lease_wait = began_s, is_over
             text += ", for longer than a lease"

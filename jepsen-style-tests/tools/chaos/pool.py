@@ -191,15 +191,10 @@ class Pool:
         """A failed start is the service's own fault if it has started on another further cluster."""
         if not self._suspects or any(cluster.worker.state is State.STARTING for cluster in self._clusters):
             return
-        suspects, self._suspects = self._suspects, []
-        if self._has_twin:
-            for cluster, message in suspects:
-                self._take_result(cluster, message)
-            return
-        for cluster, _ in suspects:
-            if cluster.seat is not None:
-                cluster.history.discard()
-        self._begin_alone(f"something, as they did not start on a second cluster ({plain(_reason(suspects[0][1]))})")
+        if not self._has_twin:
+            self._begin_alone(f"something, as they did not start on a second cluster ({plain(_reason(self._suspects[0][1]))})")
+        while self._suspects:
+            self._take_result(*self._suspects.pop(0))
 
     def _decide(self, up: Up) -> None:
         if self._decides and up.shared:
@@ -219,6 +214,10 @@ class Pool:
         self._display.line("starting over, and " + ALONE.format(resource))
         self._limit, self._is_parallel = 1, False
         self._abort(self._clusters)
+        for cluster, _ in self._suspects:
+            if cluster.seat is not None:
+                cluster.history.discard()
+        self._suspects = []
         for job in self._jobs[self._reported :]:
             for part in job.parts if job.campaign is not None else ():
                 part.history.discard()

@@ -39,7 +39,7 @@ class Registry:
 
     def entries(self, evidence: Evidence) -> list[Entry]:
         """Returns the entries in the order of their start. A key belongs to the copy that it or its value names, or else to its last writer.
-        The parent of another key is no entry."""
+        The parent of another key is an entry only if its own key names a copy."""
         copies = evidence.copies_of(self.program)
         ended: list[Entry] = []
         present: dict[str, Entry] = {}
@@ -52,8 +52,9 @@ class Registry:
             if write.value is not None:
                 present.setdefault(key, Entry(write.at_s, math.inf, key, owner))
         entries = [entry for entry in (*ended, *present.values()) if entry.copy in (None, *copies)]
-        parents = {entry.key[:end] for entry in entries for end, sign in enumerate(entry.key) if sign == "/"}
-        return sorted((entry for entry in entries if entry.key not in parents), key=lambda entry: entry.from_s)
+        parents = {entry.key[:end] for entry in entries for end, sign in enumerate(entry.key[:-1]) if sign == "/"}
+        own = (entry for entry in entries if entry.key.rstrip("/") not in parents or named_in(entry.key.removeprefix(self.prefix), copies))
+        return sorted(own, key=lambda entry: entry.from_s)
 
     def registered(self, evidence: Evidence) -> set[str | None]:
         """Returns the copies that have a key at the end of the record."""

@@ -216,8 +216,9 @@ class RegistryTest(JudgedTest):
         self.judged("UNKNOWN", "put {name} into the key", names=("k/a", "k/b"))
 
     def test_a_parent_that_a_copy_has_created_is_no_entry(self):
-        evidence = record((0, "k/web", ""), (0, "k/web/w-1", "up"), lines=COPIES, writers={2: "w-1", 3: "w-1"})
-        self.assertEqual([entry.key for entry in Registry("w", "k/").entries(evidence)], ["k/web/w-1"])
+        keys = ["k/web", "k/web/", "k/web/w-1", "k/web/w-1/load"]
+        evidence = record(*((0, key, "") for key in keys), lines=COPIES, writers=dict.fromkeys(range(2, 6), "w-1"))
+        self.assertEqual([entry.key for entry in Registry("w", "k/").entries(evidence)], keys[2:])
 
     def test_it_passes_only_after_a_kill_and_an_expiry(self):
         self.judged("UNKNOWN", "no copy was killed", faults=[fault("cut-program", 2, 6, "w-1")])
