@@ -44,12 +44,11 @@ FAILURES = {
     "kazoo-queue": WRITTEN_TWICE,
     "node-orders": WRITTEN_TWICE,
     "etcd3gw-counter": r"no lost update(?s:.*)timed out waiting for the lock",
-    # These are only reported, because the generated faults miss them.
-    "tooz": None,  # a fault rarely hits its race
-    "etcd3-local-reads": None,  # needs a partition of the leader's member while the standby uses another member
-    "etcd3-standby": None,  # needs the leader's lease to expire between two requests of the standby
-    "go-idle-watch": None,  # needs two silent watches in a row while a read succeeds
-    "node-cache": None,  # needs a deletion while the copy is disconnected, and then a compaction
+    "tooz": r"no lost update",
+    "etcd3-local-reads": TWO_LEADERS,
+    "etcd3-standby": r"one leader at a time.* no other copy took over",
+    "node-cache": r"the cache equals the store.* without a fault",
+    "go-idle-watch": None,  # only reported, because it needs two silent watches in a row while a read succeeds
 }
 
 
@@ -119,7 +118,7 @@ def run(case: str, fixed: bool, seed: int, variables: dict[str, str], reports: s
 def add_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--seeds", type=int, nargs="+", default=[1], help="(default: 1)")
     parser.add_argument("--cases", nargs="+", choices=FAILURES, default=list(FAILURES), help="(default: all)")
-    parser.add_argument("--jobs", type=int, default=5, help="the number of concurrent runs, which mostly wait (default: 5)")
+    parser.add_argument("--jobs", type=int, default=2, help="the number of concurrent runs, which share the machine (default: 2)")
     parser.add_argument("--reports", metavar="DIR", help="keep the output, report and history of each run here")
 
 
