@@ -69,8 +69,9 @@ class Calms:
     def settling(self, expiry_s: float, startup_s: float, extends: Callable[[float, float], bool]) -> Callable[[], bool]:
         """Returns a function that says whether the last heal can be judged. Damage can show as late as `expiry_s` after a heal, so
         the service must work after that time, or else miss its time limit. `extends` can put off that limit."""
-        if (healed_s := self._healed_s) is None:
+        if self._healed_s is None:
             return lambda: True
+        healed_s: float = self._healed_s
         expired_s = healed_s + expiry_s
         since_s = max(expired_s, self._clock())
 

@@ -189,9 +189,10 @@ def run(arguments: argparse.Namespace) -> int:
     needs_pool = settings.has_campaign or (len(jobs) > 1 and settings.jobs != 1)
     with contextlib.ExitStack() as stack:
         pool = stack.enter_context(Pool(list(jobs.values()), settings.jobs, Display())) if needs_pool else None
-        return output.run_all(
+        status = output.run_all(
             arguments, settings.seed, lambda seed, infix: run_once(settings.with_seed(seed), jobs[seed], pool, arguments, infix), settings.is_hasty
         )
+    return status
 
 
 def print_schedule(arguments: argparse.Namespace) -> int:
