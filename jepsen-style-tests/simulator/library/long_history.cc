@@ -4,9 +4,13 @@
 #include <algorithm>
 #include <exception>
 #include <functional>
+#include <istream>
+#include <locale>
 #include <memory>
 #include <optional>
+#include <ostream>
 #include <random>
+#include <streambuf>
 #include <utility>
 #include <vector>
 #include "base/random.h"
@@ -31,6 +35,64 @@ constexpr std::string_view kQueryChanges = "a query changes the state";
 constexpr std::string_view kCallbackChanges =
     "a leadership callback changes the state, or Apply reads a value that the callback sets";
 constexpr std::string_view kSaveChanges = "Save or SaveInBackground changes the state";
+constexpr std::string_view kFailedSaveChanges =
+    "a save whose stream fails changes the state or breaks the next save; clean up on every path "
+    "out of Save and of the view";
+constexpr std::string_view kRestoreNeedsOneBuffer =
+    "Restore depends on the stream's buffer, which holds only a part of a large snapshot; look for "
+    "readsome, in_avail and unget";
+
+// Discards `capacity` bytes, and then fails like a full disk.
+class FailingBuffer : public std::streambuf {
+ public:
+  explicit FailingBuffer(size_t capacity) : left_(capacity) {}
+
+ private:
+  std::streamsize xsputn(const char*, std::streamsize size) override {
+    const size_t accepted = std::min<size_t>(size, left_);
+    left_ -= accepted;
+    return static_cast<std::streamsize>(accepted);
+  }
+
+  int_type overflow(int_type next) override {
+    if (next == traits_type::eof()) return traits_type::not_eof(next);
+    return xsputn(nullptr, 1) == 1 ? next : traits_type::eof();
+  }
+
+  size_t left_;
+};
+
+// Passes a snapshot to `target` through a small buffer. Like the library's stream, this one cannot
+// seek, and can put back only bytes that are still in the buffer.
+class ChunkedRestore : public raft::StateMachine, private std::streambuf {
+ public:
+  ChunkedRestore(raft::StateMachine& target, size_t chunk_bytes)
+      : target_(target), chunk_(chunk_bytes, '\0') {}
+
+  std::string Apply(uint64_t index, std::string_view command) override {
+    return target_.Apply(index, command);
+  }
+  absl::Status Save(std::ostream& out) const override { return target_.Save(out); }
+  absl::Status Restore(std::istream& in) override {
+    source_ = in.rdbuf();
+    std::istream chunked(this);
+    chunked.imbue(in.getloc());
+    return target_.Restore(chunked);
+  }
+
+ private:
+  std::streamsize showmanyc() override { return source_->in_avail(); }
+
+  int_type underflow() override {
+    const std::streamsize size = source_->sgetn(chunk_.data(), std::ssize(chunk_));
+    setg(chunk_.data(), chunk_.data(), chunk_.data() + size);
+    return size == 0 ? traits_type::eof() : traits_type::to_int_type(chunk_.front());
+  }
+
+  raft::StateMachine& target_;
+  std::string chunk_;
+  std::streambuf* source_ = nullptr;
+};
 
 struct Failure {
   std::string report;
@@ -53,7 +115,7 @@ struct Snapshot {
 class LongHistory {
  public:
   LongHistory(const Subject& subject, uint64_t seed)
-      : subject_(subject), random_(seed), command_random_(random_.Next()) {}
+      : subject_(subject), random_(seed), command_random_(random_.Next()), stream_random_(~seed) {}
 
   // Throws Failure, or an exception of the user's code.
   void Run() {
@@ -65,11 +127,13 @@ class LongHistory {
       ReplaceMember(snapshot);
       Keep(snapshot);
       if (random_.OneIn(4) || last) RestoreEarlierSnapshot();
+      if (!last && stream_random_.OneIn(4)) FailSave();
       Advance(Span());
     }
   }
 
   size_t position() const { return position_; }
+  bool query_has_returned() const { return query_has_returned_; }
 
  private:
   // ---- Commands. ----
@@ -155,13 +219,14 @@ class LongHistory {
     return seeds;
   }
 
-  std::string Answers(raft::StateMachine& machine, const std::vector<uint64_t>& seeds) const {
+  std::string Answers(raft::StateMachine& machine, const std::vector<uint64_t>& seeds) {
     std::string answers;
     if (!subject_.query) return answers;
     for (const uint64_t seed : seeds) {
       std::mt19937_64 random(seed);
       try {
         answers += subject_.query(machine, random) + "; ";
+        query_has_returned_ = true;
       } catch (...) {  // which Node::Read passes to its caller
         answers += "(exception); ";
       }
@@ -222,6 +287,38 @@ class LongHistory {
     return snapshot;
   }
 
+  // Saves the member into a stream that fails. The outcome is ignored, because a machine may return
+  // an error, throw, or leave it to the library to check the stream.
+  void FailSave() {
+    // state_bytes_ includes the file's header, so a small state needs the small capacities.
+    const size_t capacity = stream_random_.Below(stream_random_.OneIn(3) ? 4 : state_bytes_ + 1);
+    RunEvent(kFailedSaveChanges, [capacity](Instance& machine) {
+      FailingBuffer buffer(capacity);
+      std::ostream out(&buffer);
+      out.imbue(std::locale::classic());
+      raft::library::WriteState(WriterOf(*machine), out).IgnoreError();
+    });
+  }
+
+  // Restores `snapshot` over `machine`, sometimes in small chunks, and fails if the digest differs.
+  void RestoreOver(raft::StateMachine& machine, const Snapshot& snapshot) {
+    const SavedState& saved = *snapshot.saved;
+    if (!stream_random_.OneIn(3))
+      return ExpectRestored(snapshot, saved.RestoreAndCompare(subject_, machine, snapshot.digest));
+    // A large snapshot gets larger chunks, to save time.
+    const size_t chunk_bytes = stream_random_.Between(1, 7) + saved.size() / 4096;
+    const auto restore = [&](raft::StateMachine& target) {
+      ChunkedRestore chunked(target, chunk_bytes);
+      const std::string error = saved.Restore(chunked);
+      return error.empty() ? Difference("digest", snapshot.digest, subject_.digest(target)) : error;
+    };
+    const std::string difference = restore(machine);
+    if (difference.empty()) return;
+    if (saved.RestoreAndCompare(subject_, *subject_.create(), snapshot.digest).empty())
+      Expect(kRestoreNeedsOneBuffer, snapshot.position, restore(*subject_.create()));
+    ExpectRestored(snapshot, difference);
+  }
+
   // Finishes the save, and restores it over the previous member, which then catches up and takes
   // this member's place.
   void ReplaceMember(Snapshot& snapshot) {
@@ -231,8 +328,7 @@ class LongHistory {
     }
     state_bytes_ = snapshot.saved->size();
     if (previous_ == nullptr) previous_ = subject_.create();
-    ExpectRestored(snapshot,
-                   snapshot.saved->RestoreAndCompare(subject_, *previous_, snapshot.digest));
+    RestoreOver(*previous_, snapshot);
     SetLeader(0);
     const std::vector<uint64_t> seeds = QuerySeeds();
     const std::string answers = Query(seeds);
@@ -260,6 +356,10 @@ class LongHistory {
     const std::string report =
         BlameForChangedView(subject_, std::span(commands_).first(position_), snapshot.position);
     if (!report.empty()) throw Failure{report};
+    if (ReplayAndSave(snapshot, /*with_failed_saves=*/false).empty()) {
+      Expect(kFailedSaveChanges, snapshot.position,
+             ReplayAndSave(snapshot, /*with_failed_saves=*/true));
+    }
     Expect(kNotReproduced, snapshot.position, on_new);
   }
 
@@ -313,8 +413,8 @@ class LongHistory {
   // Fails if the member has a `difference`, which arose after the digest at `checked`.
   void Explain(size_t checked, const std::string& difference) {
     if (difference.empty()) return;
-    for (const std::string_view cause :
-         {kNotDeterministic, kQueryChanges, kCallbackChanges, kSaveChanges, kRestoredDiffers})
+    for (const std::string_view cause : {kNotDeterministic, kQueryChanges, kCallbackChanges,
+                                         kSaveChanges, kFailedSaveChanges, kRestoredDiffers})
       Replay(cause, checked);
     throw Failure{fmt::format("{}\n  after command {}, and up to command {}{}", kRestoredDiffers,
                               checked, position_, difference)};
@@ -336,9 +436,24 @@ class LongHistory {
     }
   }
 
+  // Replays the commands of `snapshot`, and returns the difference that a save and a restore show.
+  std::string ReplayAndSave(const Snapshot& snapshot, bool with_failed_saves) {
+    Instance machine = subject_.create();
+    auto event = events_.begin();
+    for (size_t next = 1; next <= snapshot.position; ++next) {
+      for (; event != events_.end() && event->position < next; ++event) {
+        if (with_failed_saves && event->cause == kFailedSaveChanges) event->repeat(machine);
+      }
+      Apply(*machine, next);
+    }
+    const SavedState saved(WriterOf(*machine));
+    return saved.RestoreAndCompare(subject_, *subject_.create(), snapshot.digest);
+  }
+
   const Subject& subject_;
   Random random_;
   std::mt19937_64 command_random_;
+  Random stream_random_;                 // for failing and chunked streams
   std::vector<LoggedCommand> commands_;  // may reach beyond position_
   std::vector<Event> events_;
   uint64_t index_ = 1;
@@ -354,6 +469,7 @@ class LongHistory {
   uint64_t leader_ = 0;
   uint64_t term_ = 0;
   bool ready_ = false;
+  bool query_has_returned_ = false;
   Instance previous_;  // or null
   std::vector<Snapshot> kept_;
   bool goes_back_ = false;          // a kept snapshot has replaced a later state
@@ -362,11 +478,14 @@ class LongHistory {
 
 }  // namespace
 
-std::string RunLongHistory(const Subject& subject, uint64_t seed) {
+absl::StatusOr<std::string> RunLongHistory(const Subject& subject, uint64_t seed) {
   LongHistory history(subject, seed);
   try {
     history.Run();
-    return {};
+    if (!subject.query || history.query_has_returned()) return std::string();
+    return absl::InvalidArgumentError(
+        "`query` threw an exception in every call, so no query was tested; let it read keys that "
+        "the commands write");
   } catch (const Failure& failure) {
     return failure.report;
   } catch (const std::exception& thrown) {

@@ -8,11 +8,13 @@
 
 #include <cstdint>
 #include <string>
+#include "absl/status/statusor.h"
 #include "jepsen-style-tests/simulator/library/machine_checks.h"
 
 namespace conclave::sim::library {
 
-// Returns the report of the first failure, or an empty string.
-std::string RunLongHistory(const Subject& subject, uint64_t seed);
+// Returns the report of the first failure, or an empty string. Returns InvalidArgument if every
+// query threw.
+absl::StatusOr<std::string> RunLongHistory(const Subject& subject, uint64_t seed);
 
 }  // namespace conclave::sim::library

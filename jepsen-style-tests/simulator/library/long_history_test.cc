@@ -7,6 +7,7 @@
 #include <memory>
 #include <optional>
 #include <set>
+#include <sstream>
 #include <string>
 #include <utility>
 #include "conclave/raft_testing.h"
@@ -235,6 +236,107 @@ TEST(LongHistoryTest, FindsACacheThatRestoreKeeps) {
 TEST(LongHistoryTest, FindsAStateThatDependsOnLeadership) {
   EXPECT_THAT(Report(Kind::kApplyReadsLeadership), Blames("a leadership callback", "bump"));
   EXPECT_THAT(Report(Kind::kCallbackChangesRows), HasSubstr("a leadership callback"));
+}
+
+TEST(LongHistoryTest, RejectsAQueryThatAlwaysThrows) {
+  Simulation<Ledger> simulation = LedgerSimulation(Kind::kCorrect);
+  simulation.query = [](Ledger& ledger, std::mt19937_64&) { return ledger.Query('z'); };
+  EXPECT_THAT(Simulate(simulation).ToString(),
+              HasSubstr("INVALID_ARGUMENT: `query` threw an exception in every call"));
+}
+
+enum class Io {
+  kCorrectReturnsError,
+  kCorrectThrows,
+  kCorrectAsksForSizeFirst,
+  kFailedSaveLosesState,
+  kFailedViewStaysBusy,
+  kRestoreReadsOneBuffer,
+};
+
+// Adds up its commands. Ledger is the correct machine that ignores a failed stream.
+struct Sum : StateMachine {
+  Sum(Io which, int* counter) : io(which), earlier_restores(counter) {}
+
+  std::string Apply(uint64_t, std::string_view command) override {
+    return std::to_string(total += std::stoull(std::string(command)));
+  }
+
+  absl::Status Save(std::ostream& out) const override {
+    if (io == Io::kCorrectThrows) out.exceptions(std::ios::badbit);
+    if (out << total) return absl::OkStatus();
+    if (io == Io::kFailedSaveLosesState) total = 0;
+    return absl::DataLossError("cannot write");
+  }
+
+  std::function<absl::Status(std::ostream&)> SaveInBackground() const override {
+    if (io != Io::kFailedViewStaysBusy) return nullptr;
+    return [value = total, busy = busy](std::ostream& out) {
+      if (std::exchange(*busy, true)) return absl::AbortedError("a save is in progress");
+      if (out << value) *busy = false;
+      return absl::OkStatus();
+    };
+  }
+
+  absl::Status Restore(std::istream& in) override {
+    const uint64_t before = total;
+    if (io == Io::kRestoreReadsOneBuffer || io == Io::kCorrectAsksForSizeFirst) {
+      // Before the first read, readsome returns the whole snapshot.
+      if (io == Io::kRestoreReadsOneBuffer) in.peek();
+      std::string text(100, '\0');
+      text.resize(in.readsome(text.data(), std::ssize(text)));
+      std::istringstream(text) >> total;
+    } else {
+      in.get();
+      in.unget() >> total;
+    }
+    *earlier_restores += total < before;
+    return absl::OkStatus();
+  }
+
+  Io io;
+  int* earlier_restores;
+  mutable uint64_t total = 0;
+  std::shared_ptr<bool> busy = std::make_shared<bool>(false);
+};
+
+class LongHistoryStreamTest : public ::testing::Test {
+ protected:
+  std::string Report(Io io, uint64_t long_history = 3000) {
+    const Simulation<Sum> simulation{
+        .command = [](std::mt19937_64& random) { return std::to_string(random() % 1000); },
+        .digest = [](const Sum& sum) { return std::to_string(sum.total); },
+        .create = [this, io] { return std::make_unique<Sum>(io, &earlier_restores_); },
+        .seeds = 1,
+        .long_history = long_history};
+    return Simulate(simulation).ToString();
+  }
+
+  int earlier_restores_ = 0;
+};
+
+TEST_F(LongHistoryStreamTest, PassesASaveThatReturnsAnErrorOrThrowsWhenItsStreamFails) {
+  EXPECT_EQ(Report(Io::kCorrectReturnsError), "OK");
+  EXPECT_EQ(Report(Io::kCorrectThrows), "OK");
+}
+
+TEST_F(LongHistoryStreamTest, FindsAFailedSaveThatChangesTheStateOrBreaksTheNextSave) {
+  EXPECT_THAT(Report(Io::kFailedSaveLosesState),
+              AllOf(HasSubstr("a save whose stream fails"), HasSubstr("actual digest: \"0\"")));
+  EXPECT_THAT(Report(Io::kFailedViewStaysBusy),
+              AllOf(HasSubstr("a save whose stream fails"), HasSubstr("a save is in progress")));
+}
+
+TEST_F(LongHistoryStreamTest, FindsARestoreThatReadsOnlyOneBuffer) {
+  EXPECT_THAT(Report(Io::kRestoreReadsOneBuffer), HasSubstr("depends on the stream's buffer"));
+  EXPECT_EQ(Report(Io::kCorrectAsksForSizeFirst), "OK");
+}
+
+TEST_F(LongHistoryStreamTest, RestoresNoEarlierSnapshotIfTheLongHistoryIsOff) {
+  EXPECT_EQ(Report(Io::kCorrectReturnsError, /*long_history=*/0), "OK");
+  EXPECT_EQ(earlier_restores_, 0);
+  EXPECT_EQ(Report(Io::kCorrectReturnsError), "OK");
+  EXPECT_GT(earlier_restores_, 0);
 }
 
 TEST(LongHistoryTest, RepeatsAFailure) {

@@ -52,10 +52,10 @@ absl::Status RunSeed(Checker& checker, uint64_t seed, bool save_each_state) {
 
 absl::Status RunSimulation(const Simulation<StateMachine>& simulation) {
   if (!simulation.command || !simulation.digest || !simulation.create || simulation.seeds == 0 ||
-      simulation.long_history == 0 || simulation.create() == nullptr) {
+      simulation.create() == nullptr) {
     return absl::InvalidArgumentError(
-        "a simulation needs `command`, `digest`, at least one seed, a `long_history` above 0, and "
-        "either a default constructor or a `create` that returns a state machine");
+        "a simulation needs `command`, `digest`, at least one seed, and either a default "
+        "constructor or a `create` that returns a state machine");
   }
   static std::mutex mutex;  // the handler belongs to the whole process
   const std::lock_guard lock(mutex);
@@ -79,8 +79,10 @@ absl::Status RunSimulation(const Simulation<StateMachine>& simulation) {
   }
   if (!changed)
     return absl::InvalidArgumentError("no command changed the digest, so nothing was tested");
-  return Report(sim::library::RunLongHistory(simulation, simulation.first_seed),
-                simulation.first_seed);
+  if (simulation.long_history == 0) return absl::OkStatus();
+  const absl::StatusOr<std::string> failure =
+      sim::library::RunLongHistory(simulation, simulation.first_seed);
+  return failure.ok() ? Report(*failure, simulation.first_seed) : failure.status();
 }
 
 }  // namespace conclave::raft

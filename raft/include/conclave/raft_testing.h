@@ -31,7 +31,8 @@ struct Simulation {
   uint64_t seeds = 100;
 
   // The number of commands in the long history, for flaws that need a grown state. It ends earlier
-  // if its commands, results and state reach 128 MiB.
+  // if its commands, results and state reach 128 MiB. 0 turns it off, and the three functions below
+  // then do not run.
   uint64_t long_history = 20'000;
   // Runs one of the queries that you pass to Node::Read, and returns its answer. Take all choices
   // from `random`. Members with the same state must give the same answer.
@@ -47,8 +48,8 @@ absl::Status RunSimulation(const Simulation<StateMachine>& simulation);
 
 // Runs the seeds and the long history. At the first failure, returns Internal with the seed, the
 // likely cause and the command or state that differs. Returns InvalidArgument if a function is
-// missing, or if no command changed the digest. Takes at least a second, so that a clock read in
-// Apply returns another time.
+// missing, if no command changed the digest, or if every query threw. Takes at least a second, so
+// that a clock read in Apply returns another time.
 template <typename Machine>
 absl::Status Simulate(const Simulation<Machine>& simulation) {
   Simulation<StateMachine> erased{.command = simulation.command,
