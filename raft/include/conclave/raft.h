@@ -49,7 +49,8 @@ class StateMachine {
   // Applies a committed command, and returns the result for Node::Submit. Every member applies the
   // same commands in the same order, and again after a restart, so the outcome must depend only on
   // the state and the arguments. Report an invalid command in the result. `index` is the command's
-  // position in the log, which rises with gaps.
+  // position in the log, which rises with gaps. After Node::Recover it jumps by about 2^50, so no
+  // loop or timer may follow its value.
   virtual std::string Apply(uint64_t index, std::string_view command) = 0;
 
   // Writes the whole state. The node adds a checksum, stores the snapshot and sends it to members
