@@ -11,6 +11,7 @@ import etcd3
 import etcd3gw
 
 PREFIX = "routes/"  # no route is ever deleted
+KEEPALIVES = [("grpc.keepalive_time_ms", 10_000), ("grpc.keepalive_timeout_ms", 2000), ("grpc.http2.max_pings_without_data", 0)]
 
 
 def through_gateway(host: str, port: int) -> Iterator[dict[bytes, bytes]]:
@@ -26,7 +27,7 @@ def through_gateway(host: str, port: int) -> Iterator[dict[bytes, bytes]]:
 
 def through_grpc(host: str, port: int) -> Iterator[dict[bytes, bytes]]:
     """Yields all routes, and then each change."""
-    with etcd3.client(host, port, timeout=2) as client:
+    with etcd3.client(host, port, timeout=2, grpc_options=KEEPALIVES) as client:
         listed = client.get_prefix_response(PREFIX)
         yield {pair.key: pair.value for pair in listed.kvs}
         events, _ = client.watch_prefix(PREFIX, start_revision=listed.header.revision + 1)
