@@ -44,11 +44,12 @@ FAILURES = {
     "kazoo-queue": WRITTEN_TWICE,
     "node-orders": WRITTEN_TWICE,
     "etcd3gw-counter": r"no lost update(?s:.*)timed out waiting for the lock",
-    "tooz": r"no lost update",
     "etcd3-local-reads": TWO_LEADERS,
     "etcd3-standby": r"one leader at a time.* no other copy took over",
     "node-cache": r"the cache equals the store.* without a fault",
-    "go-idle-watch": None,  # only reported, because it needs two silent watches in a row while a read succeeds
+    # These are only reported, because the default rounds miss them.
+    "go-idle-watch": None,  # needs two silent watches in a row while a read succeeds
+    "tooz": None,  # needs a fault of only one of the copy's two sessions
 }
 
 
