@@ -2,6 +2,7 @@
 #
 #   PATH=$PWD/build:$PATH conclave-chaos run --scenario chaos.yaml
 title: a replaced leader cannot write to the ledger
+jobs: 12  # the command reads only the files of its own cluster
 programs:
   ledger:
     command: [ledger, "{name}", "{data-dir:ledger-1}/ledger.db", "{data-dir}/settings"]
