@@ -59,6 +59,10 @@ absl::StatusOr<Database> OpenLedger(const std::string& path) {
 // Appends entries until the leadership must end or the ledger fails. Returning resigns.
 void Lead(conclave::Hold& lead, sqlite3* ledger, const conclave::Config<Settings>& config) {
   while (!lead.ShouldStop()) {
+    // Writes to Conclave need no trigger, because the store fences those of a Hold.
+    const auto put = lead.Put("ledger/writer", std::to_string(lead.fence().token)).Wait();
+    if (!put.ok()) Log("cannot report progress: " + put.status().ToString());
+
     const std::shared_ptr<const Settings> settings = config.Get();  // one version for each round
     std::this_thread::sleep_for(500ms);                             // your work goes here
 
@@ -71,10 +75,6 @@ void Lead(conclave::Hold& lead, sqlite3* ledger, const conclave::Config<Settings
       Log(std::string("cannot append to the ledger: ") + sqlite3_errmsg(ledger));
       return;
     }
-
-    // Writes to Conclave need no such trigger, because the store fences those of a Hold.
-    const auto put = lead.Put("ledger/writer", std::to_string(lead.fence().token)).Wait();
-    if (!put.ok()) Log("cannot report progress: " + put.status().ToString());
 
     lead.ResetWatchdog(kWatchdog);
     lead.Wait(std::chrono::milliseconds(settings->pause_ms));  // returns early to stop
