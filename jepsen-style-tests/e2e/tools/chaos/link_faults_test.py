@@ -15,7 +15,6 @@ import unittest
 
 from chaos.kinds import KINDS, Hit
 from chaos.programs import Program
-from chaos.reach import is_sent_in
 from cluster import HANG_LIMIT_S, Authority, Binary, Cluster, Member, Pair, Tls, wait_until
 from cluster.links import Impact
 from e2e import REPOSITORY
@@ -155,7 +154,8 @@ class LinkFaultsTest(unittest.TestCase):
                 wait_for_more(writer, "failed", 1)
             for writer, impact in zip(self.writers, self.impacts(), strict=True):
                 self.assertTrue(impact.lost_answers)
-                self.assertEqual(any(is_sent_in(value, impact.unanswered) for value in outcomes(writer, "failed")), not self.with_tls)
+                forms = [form for value in outcomes(writer, "failed") for form in (value.encode(), base64.b64encode(value.encode()))]
+                self.assertEqual(any(form in impact.unanswered for form in forms), not self.with_tls)
 
     def test_lost_answers_of_a_member(self) -> None:
         self.cluster.faults.lose_answers(self.member)
