@@ -144,11 +144,18 @@ def breaks_by_itself(directory: str) -> None:
 
 
 def leaves_nothing(directory: str) -> None:
-    """After kill -9 in the middle of a fault."""
-    process = start_chaos("run", "--scenario", WORKER, "--faults", "pause", "--time", "10m", "--seed", "1", temporary=directory)
+    """After kill -9 in the middle of a fault, and of a run on parallel clusters."""
+    pause = {"faults": [{"kind": "pause", "at_s": 1, "for_s": 600, "members": ["m0"]}]}
+    kill_at(directory, "paused", "--schedule", json.dumps(pause))
+    kill_at(directory, "learn the requests", "--faults", "pause", "--time", "10m", "--jobs", "2")
+
+
+def kill_at(directory: str, text: str, *options: str) -> None:
+    """Kills the run when it prints the text, and waits until nothing of it is left."""
+    process = start_chaos("run", "--scenario", WORKER, "--seed", "1", *options, temporary=directory)
     assert process.stdout is not None
     for line in process.stdout:
-        if "paused" in line:
+        if text in line:
             break
     assert len(processes_below(directory)) >= 6, "members and workers run"
     process.kill()
