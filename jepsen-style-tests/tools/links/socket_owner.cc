@@ -190,6 +190,7 @@ pid_t ProgramSockets::SessionOf(pid_t pid) const {
   // An ancestor that exits during the walk ends it early. The process has a new parent by then.
   for (int attempt = 0; attempt < 2; ++attempt) {
     for (pid_t ancestor = pid; ancestor > 0; ancestor = ParentOf(ancestor)) {
+      if (names_.contains(ancestor)) return ancestor;
       const pid_t session = ::getsid(ancestor);
       if (names_.contains(session)) return session;
       if (const auto known = sessions_.find(ancestor); known != sessions_.end())

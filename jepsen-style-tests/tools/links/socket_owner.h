@@ -22,7 +22,8 @@ uint64_t InodeOfOtherEnd(int socket);
 // Returns the sockets that these processes have open: the name of the process by the inode.
 std::map<uint64_t, std::string> SocketsOfProcesses(const std::map<std::string, pid_t>& processes);
 
-// Finds the sockets of programs. A program is a session and all descendants of its processes.
+// Finds the sockets of programs. A program is a process, the session that it leads, if any, and all
+// their descendants.
 class ProgramSockets {
  public:
   explicit ProgramSockets(std::map<pid_t, std::string> names_by_session = {})

@@ -59,7 +59,7 @@ class RequestsTest(unittest.TestCase):
             cls.headers = {"Authorization": cls.direct.call("Auth.Authenticate", login).token}
         (cls.other_port,) = cls.cluster.reserve(1)
         cls.faults.forward_client("other", cls.member, cls.other_port, cls.member.client_port)
-        cls.worker = NamedClient("worker", pid=os.getsid(0))
+        cls.worker = NamedClient("worker", pid=os.getpid())
         cls.faults.track(cls.worker)
         cls.faults.observe_requests()
 
