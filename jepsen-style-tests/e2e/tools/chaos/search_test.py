@@ -82,7 +82,8 @@ class SearchTest(unittest.TestCase):
         return self.chaos("run", "--scenario=s.yaml", "--members=1", "--seed=1", *options)
 
     def test_a_lost_answer_of_the_write_finds_the_duplicate_and_repeats_it(self):
-        result = self.run_service(SHOP, ONCE, "--faults=lose-program-answers", "--reduce-time=0", copies=2)
+        # A second cluster would play a random round during the calm round, and may find the flaw first.
+        result = self.run_service(SHOP, ONCE, "--faults=lose-program-answers", "--reduce-time=0", "--jobs=1", copies=2)
         self.assertEqual(result["verdict"], "FAIL", self.output)
         self.assertRegex(self.output, r"latest faults:\n.* w-\d lost the answer to Txn orders/")
         self.assertIn("orders/", result["service"]["store"]["keys"][0]["key"])
