@@ -4,6 +4,8 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
+#include <atomic>
+#include <csignal>
 #include <cstdio>
 #include <fstream>
 
@@ -21,6 +23,8 @@
 
 namespace conclave::client {
 namespace {
+
+std::atomic<bool> stop_requested{false};
 
 bool Reads(BenchOperation operation) {
   return operation == BenchOperation::kRange || operation == BenchOperation::kMixed ||
@@ -75,7 +79,11 @@ absl::Status Run(BenchOptions options) {
       fmt::print(stderr, "\r\x1b[K{}", ToProgressLine(result));
     };
   }
-  Measurement measurement(options, progress);
+  // A verification that stopped early would report success for keys that it has not read.
+  if (options.operation != BenchOperation::kVerify) {
+    std::signal(SIGUSR1, [](int) { stop_requested = true; });
+  }
+  Measurement measurement(options, progress, &stop_requested);
   const absl::Status ran = Load(options, token, measurement);
   if (progress) fmt::print(stderr, "\r\x1b[K");
   if (!ran.ok()) return ran;

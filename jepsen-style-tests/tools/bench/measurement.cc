@@ -35,7 +35,8 @@ std::optional<T> Difference(const std::optional<T>& after, const std::optional<T
 
 }  // namespace
 
-Measurement::Measurement(const BenchOptions& options, Progress progress)
+Measurement::Measurement(const BenchOptions& options, Progress progress,
+                         const std::atomic<bool>* stop)
     : interval_(options.operations == 0
                     ? std::max<std::chrono::nanoseconds>(options.duration / kIntervals,
                                                          std::chrono::milliseconds(10))
@@ -44,7 +45,8 @@ Measurement::Measurement(const BenchOptions& options, Progress progress)
       duration_(options.duration),
       operations_(options.operations),
       server_pids_(options.server_pids),
-      progress_(std::move(progress)) {}
+      progress_(std::move(progress)),
+      stop_(stop) {}
 
 void Measurement::Succeeded(Instant began, Instant ended, std::uint64_t count) {
   if (phase_ == Phase::kMeasuring) {
@@ -75,7 +77,8 @@ void Measurement::Advance(Instant now) {
   if (phase_ != Phase::kMeasuring) return;
   if (now >= interval_ends_) EndInterval(now);
   const std::uint64_t ended = result_.operations + result_.errors;
-  if (operations_ != 0 ? ended >= operations_ : now >= phase_ends_) End(now);
+  const bool complete = operations_ != 0 ? ended >= operations_ : now >= phase_ends_;
+  if (complete || (stop_ != nullptr && *stop_)) End(now);
 }
 
 void Measurement::Begin(Instant now) {

@@ -2,6 +2,7 @@
 // in which it ended. Used by the thread that runs the load.
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <functional>
@@ -48,8 +49,10 @@ class Measurement {
   // Told once a second what there is so far.
   using Progress = std::function<void(const BenchResult&)>;
 
-  // The warm-up begins with the first operation that ends.
-  explicit Measurement(const BenchOptions& options, Progress progress = {});
+  // The warm-up begins with the first operation that ends. Once `*stop` is true, the next operation
+  // that ends after the warm-up ends the run.
+  explicit Measurement(const BenchOptions& options, Progress progress = {},
+                       const std::atomic<bool>* stop = nullptr);
 
   // `count` operations that began and ended together.
   void Succeeded(Instant began, Instant ended, std::uint64_t count = 1);
@@ -74,6 +77,7 @@ class Measurement {
   const std::uint64_t operations_;  // 0: by time
   const std::vector<int> server_pids_;
   const Progress progress_;
+  const std::atomic<bool>* const stop_;
 
   Phase phase_ = Phase::kIdle;
   Instant phase_ends_;
