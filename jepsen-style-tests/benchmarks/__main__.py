@@ -19,7 +19,8 @@ from cluster import Binary
 
 def parse() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="scripts/benchmark", description=__doc__.split("\n\n")[0],
-                                     epilog="--stress measures a slow or busy cluster instead; see --stress --help.")
+                                     epilog="--stress measures a slow or busy cluster instead, and --maintenance the operations "
+                                            "on a full store. Each has its own --help.")
     add_programs(parser, bench="conclave-bench")
     parser.add_argument("--links", metavar="PROGRAM", help="the relay that delays round trips (default: conclave-links beside the server)")
     parser.add_argument("--reference", default="etcd", help="the server to compare with (default: etcd, if installed)")

@@ -1,5 +1,6 @@
 """Every load of conclave-bench against one real member, 500 operations each: whether it does what it says, not how fast.
-With --timing each runs for half a second instead, in which it must reach 100 operations."""
+With --timing each runs for half a second instead, in which it must reach 100 operations.
+Then every operation of `scripts/benchmark --maintenance` on a tiny store."""
 
 import json
 import os
@@ -7,6 +8,8 @@ import subprocess
 import tempfile
 import time
 
+from benchmarks import maintenance
+from benchmarks.maintenance_run import OPERATIONS
 from cluster import HANG_LIMIT_S, Binary, Cluster
 from e2e.support.settings import BENCH, SERVER, TIMING
 from e2e.support.zookeeper.listening import ListeningCluster
@@ -62,9 +65,22 @@ def passes(cluster: Cluster, endpoint: str, load: str) -> bool:
     return not wrong
 
 
+def maintenance_passes() -> bool:
+    """Returns true if the maintenance benchmark succeeds and has a row for each operation, and three with a p99 latency."""
+    with tempfile.TemporaryDirectory() as directory:
+        tables = os.path.join(directory, "tables.md")
+        status = maintenance.main([f"--server={SERVER}", f"--bench={BENCH}", "--no-reference", "--keys=1050", "--value-bytes=256", "--rate=200",
+                                   "--seconds=0.1", f"--timeout={HANG_LIMIT_S}", f"--markdown={tables}"])
+        with open(tables, encoding="utf-8") as file:
+            rows = [line.split("|") for line in file if line.startswith("| ")][1:]
+    p99 = {row[1].strip(): row[-2].strip() for row in rows}
+    return status == 0 and set(p99) == {"baseline", *OPERATIONS} and [name for name in p99 if p99[name]] == ["baseline", "save", "replace"]
+
+
 def main() -> int:
     with Cluster(Binary.of(SERVER)) as cluster:
         passed = [passes(cluster, cluster.endpoints[0], load) for load in LOADS]
     with ListeningCluster(size=1) as listening:
         passed += [passes(listening, listening.connect_string, load) for load in ZOOKEEPER_LOADS]
+    passed.append(maintenance_passes())
     return 0 if all(passed) else 1

@@ -220,7 +220,7 @@ add("chaos_link_faults", "e2e", "e2e.tools.chaos.link_faults_test", "conclave co
 add("chaos_requests", "e2e", "e2e.tools.chaos.requests_test", "conclave conclavectl conclave-links", "protoc")
 add("chaos_security", "e2e load", "e2e.tools.chaos.security_test", f"{CHAOS} conclavectl", "openssl")
 add("replicas", "e2e load", "e2e.faults.replicas", f"{CTL} conclave-links libconclave_faults.so", "protoc")
-add("bench_smoke", "e2e load", "benchmarks.smoke", BENCH, old_kernel=True)
+add("bench_smoke", "e2e load", "benchmarks.smoke", f"{BENCH} conclavectl conclave-snapshot", "protoc", old_kernel=True)
 add("chaos", "e2e load", "e2e.tools.chaos.whole_test", f"{CHAOS} examples/worker")
 add("chaos_service", "e2e", "e2e.tools.chaos.service_test", CHAOS, without="chaos_lost_lease")
 add("chaos_search", "e2e load", "e2e.tools.chaos.search_test", CHAOS)
