@@ -110,7 +110,6 @@ int main(int argc, char** argv) {
   if (has_verb) {
     // [create]
     options.create_if_missing = false;
-    options.snapshot_log_percent = 100;
     if (verb == "create") {
       const absl::Status created = conclave::raft::Node::Create(options);
       std::cerr << created << '\n';

@@ -22,8 +22,8 @@ if(NOT PROJECT_IS_TOP_LEVEL)
   return()
 endif()
 
-conclave_test(raft_library_test SOURCES admission_test.cc node_faults_test.cc node_test.cc snapshot_store_test.cc user_machine_test.cc
-  DEPS conclave_raft_library SHARDS 3 ASAN)
+conclave_test(raft_library_test SOURCES admission_test.cc node_faults_test.cc node_test.cc snapshot_saver_test.cc snapshot_store_test.cc
+  user_machine_test.cc DEPS conclave_raft_library SHARDS 3 ASAN)
 
 add_executable(counter ../example/counter.cc)
 target_link_libraries(counter PRIVATE conclave::raft)

@@ -29,7 +29,8 @@ server::ReplicaOptions ReplicaOptionsOf(const Host& host) {
   replica.core.id = NodeId(options.id);
   replica.core.election_timeout = options.election_timeout;
   replica.core.heartbeat_interval = replica.core.election_timeout / 10;
-  replica.core.tail_entries_max = std::min(replica.core.tail_entries_max, options.snapshot_every);
+  replica.core.tail_entries_max =
+      std::min(replica.core.tail_entries_max, SnapshotInterval::Of(options).entries);
   replica.log_keeper = {.entries_max = UINT64_MAX, .bytes_max = SIZE_MAX};  // see SnapshotSaver
   for (Duration* wait : {&replica.log_watchdog.stall_max, &replica.flow.leader_stall_max,
                          &replica.snapshot_fetcher.call_timeout}) {
@@ -110,7 +111,9 @@ void Member::Stop() {
 void Member::Submit(std::string_view command, std::optional<Term> term, Reply<Result> reply) {
   if (term && !(core().leading() && core().term() == *term)) return reply(ErrorValues().not_leader);
   if (SEEDED_BUG(kSubmitOutlivesTerm)) term.reset();
-  if (replica_->flow().IsOverloaded()) return reply(ErrorValues().too_many_requests);
+  // A long log that is replayed after a restart is no overload, so commands wait for it.
+  if (replica_->flow().IsOverloaded() && machine_.IsCurrent())
+    return reply(ErrorValues().too_many_requests);
   if (log_full_) return reply(absl::ResourceExhaustedError(kLogFull));
   Propose({.body = command}, {.only_in_term = term}, std::move(reply));
 }

@@ -23,6 +23,7 @@
 #include "raft/library/member.h"
 #include "raft/library/recovery.h"
 #include "raft/library/security.h"
+#include "raft/library/snapshot_saver.h"
 #include "raft/library/tcp_network.h"
 
 namespace conclave::raft {
@@ -62,10 +63,8 @@ absl::Status CheckOptions(const Options& options) {
        "Options::election_timeout must be between 50 ms and one hour"},
       {options.request_timeout > milliseconds(0) && options.request_timeout <= hours(24),
        "Options::request_timeout must be between 1 ms and one day"},
-      {options.snapshot_log_percent <= 10'000,
-       "Options::snapshot_log_percent must be at most 10000"},
-      {options.snapshot_every > 0 && options.snapshot_every_bytes > 0,
-       "Options::snapshot_every and snapshot_every_bytes must not be 0"}};
+      {library::SnapshotInterval::Of(options).log_percent <= 10'000,
+       "Options::snapshot_log_percent must be at most 10000"}};
   for (const auto& [holds, message] : rules) {
     if (!holds) return absl::InvalidArgumentError(message);
   }

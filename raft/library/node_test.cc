@@ -341,6 +341,34 @@ TEST_F(RaftNodeTest, SavesWhenTheLogHasGrownInProportionToTheState) {
   EXPECT_TRUE(Eventually([&] { return node(1).status().snapshot_index > saved; }));
 }
 
+TEST_F(RaftNodeTest, CommandWaitsForTheReplayOfALongLog) {
+  addresses_ = {{1, FreeAddress()}};
+  Options options = OptionsOf(1);
+  options.snapshot_every = options.snapshot_every_bytes = 1 << 30;
+  struct Sink : Journal {
+    std::string Apply(uint64_t, std::string_view) override {
+      if (resume.valid()) resume.get();
+      return "";
+    }
+    std::future<void> resume;
+  } sink;
+  std::unique_ptr<Node> alone = Node::Start(options, &sink).value();
+  const std::string largest(Node::kCommandBytesMax, 'x');
+  for (int i = 0; i < 17; ++i) ASSERT_EQ(alone->Submit(largest).status(), absl::OkStatus());
+  alone = nullptr;
+
+  std::promise<void> resume;
+  sink.resume = resume.get_future();
+  std::promise<absl::Status> done;
+  alone = Node::Start(options, &sink).value();
+  EXPECT_EQ(alone->Submit("x", [&](const auto& result) { done.set_value(result.status()); }),
+            absl::OkStatus());
+  EXPECT_TRUE(Eventually([&] { return alone->status().leader == 1; }));
+  resume.set_value();
+  EXPECT_EQ(done.get_future().get(), absl::OkStatus());
+  alone = nullptr;
+}
+
 TEST_F(RaftNodeTest, LeavesExceptionsAndSignalsToTheProgram) {
   StartCluster(1);
   EXPECT_THROW(node(1).Read([] { (void)std::string().at(1); }).IgnoreError(), std::out_of_range);

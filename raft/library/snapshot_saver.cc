@@ -10,12 +10,30 @@ namespace conclave::raft::library {
 namespace {
 
 constexpr int kRetryTimeouts = 3;
+// These bound the default log's memory, its replay after a restart, and the time that the main
+// event loop takes to compact it. For tiny entries, those costs follow the count and not the bytes.
+constexpr uint64_t kAllowanceMax = 1 << 30;
+constexpr uint64_t kAllowancePerEntry = 256;
 
 }  // namespace
 
+SnapshotInterval SnapshotInterval::Of(const Options& options) {
+  const bool has_entries = options.snapshot_every != 0;
+  const bool has_bytes = options.snapshot_every_bytes != 0;
+  const bool has_percent = options.snapshot_log_percent != Options::kUnsetPercent;
+  return {.entries = has_entries ? options.snapshot_every : 10'000,
+          .bytes = has_bytes ? options.snapshot_every_bytes : 64 << 20,
+          .log_percent = has_percent ? options.snapshot_log_percent : 0,
+          .follows_state = !has_entries && !has_bytes && !has_percent};
+}
+
 SnapshotSaver::SnapshotSaver(const Host& host, UserMachine* machine, SnapshotStore* store,
                              std::function<void(const Result&)> finished)
-    : host_(host), machine_(machine), store_(store), finished_(std::move(finished)) {
+    : host_(host),
+      interval_(SnapshotInterval::Of(*host.options)),
+      machine_(machine),
+      store_(store),
+      finished_(std::move(finished)) {
   OnRestored(machine_->snapshot().index());
 }
 
@@ -33,8 +51,8 @@ void SnapshotSaver::OnRestored(LogIndex index) {
 
 SnapshotSaver::Overrun SnapshotSaver::overrun() const {
   if (!failed_at_ || SEEDED_BUG(kUnsavedLogGrows)) return Overrun::kNone;
-  const uint64_t half_step = std::max(
-      {host_.options->snapshot_every_bytes, ProportionalBytes(), host_.unsaved_step_bytes_min / 2});
+  const uint64_t half_step =
+      std::max({interval_.bytes, ProportionalBytes(), host_.unsaved_step_bytes_min / 2});
   return std::min(static_cast<Overrun>((unsaved_bytes_ + bytes_) / half_step / 2),
                   Overrun::kFollowerStops);
 }
@@ -46,7 +64,12 @@ void SnapshotSaver::Tick() {
 }
 
 uint64_t SnapshotSaver::ProportionalBytes() const {
-  return machine_->snapshot().size() * host_.options->snapshot_log_percent / 100;
+  return machine_->snapshot().size() * interval_.log_percent / 100;
+}
+
+uint64_t SnapshotSaver::DefaultAllowance() const {
+  if (!interval_.follows_state || failed_at_) return 0;
+  return std::min(machine_->snapshot().size(), kAllowanceMax);
 }
 
 void SnapshotSaver::Save(Reply<Result> reply) {
@@ -57,21 +80,25 @@ void SnapshotSaver::Save(Reply<Result> reply) {
 // Each member has a period of its own. Unlike an offset, that survives restarts and a growing
 // state.
 bool SnapshotSaver::IsDue() const {
-  const Options& options = *host_.options;
   const Addresses& members = machine_->table().members;
-  const uint64_t rank = std::distance(members.begin(), members.lower_bound(NodeId(options.id)));
+  const uint64_t rank =
+      std::distance(members.begin(), members.lower_bound(NodeId(host_.options->id)));
   const auto reached = [&](uint64_t amount, uint64_t limit) {
     return amount >= limit - limit / (3 * members.size()) * rank;
   };
-  return (reached(applied_ - counted_from_, options.snapshot_every) ||
-          reached(bytes_, options.snapshot_every_bytes)) &&
+  const uint64_t entries = applied_ - counted_from_;
+  const uint64_t allowance = DefaultAllowance();
+  return (reached(entries, interval_.entries) || reached(bytes_, interval_.bytes)) &&
+         (reached(entries, allowance / kAllowancePerEntry) || reached(bytes_, allowance)) &&
          reached(bytes_, ProportionalBytes());
 }
 
 void SnapshotSaver::StartIfWanted() {
   if (job_ != nullptr || (waiting_.empty() && !IsDue())) return;
   counted_from_ = applied_;
-  unsaved_bytes_ += std::exchange(bytes_, 0);
+  // Otherwise a single failure after a long interval would be an overrun.
+  unsaved_bytes_ += bytes_ - std::min(bytes_, DefaultAllowance());
+  bytes_ = 0;
   job_ = std::make_unique<Job>();
   job_->replies.swap(waiting_);
   RunStep(0);

@@ -17,6 +17,16 @@
 
 namespace conclave::raft::library {
 
+// The snapshot options, with defaults for those that are unset.
+struct SnapshotInterval {
+  static SnapshotInterval Of(const Options& options);
+
+  uint64_t entries = 0;
+  uint64_t bytes = 0;
+  uint64_t log_percent = 0;
+  bool follows_state = false;  // no option is set
+};
+
 class SnapshotSaver {
  public:
   using Result = absl::StatusOr<uint64_t>;  // the snapshot's index
@@ -55,6 +65,9 @@ class SnapshotSaver {
 
   // Returns the bytes of log that Options::snapshot_log_percent asks for.
   uint64_t ProportionalBytes() const;
+  // Returns the bytes of log that a save waits for by default. Returns 0 after a failed save, so
+  // that the retry is not postponed.
+  uint64_t DefaultAllowance() const;
   bool IsDue() const;
   void StartIfWanted();
   void RunStep(size_t step);
@@ -65,13 +78,14 @@ class SnapshotSaver {
   void Finish();
 
   const Host& host_;
+  const SnapshotInterval interval_;
   UserMachine* const machine_;
   SnapshotStore* const store_;
   const std::function<void(const Result&)> finished_;
   LogIndex applied_;
   LogIndex counted_from_;
   uint64_t bytes_ = 0;                  // applied after counted_from_
-  uint64_t unsaved_bytes_ = 0;          // applied after the snapshot, up to counted_from_
+  uint64_t unsaved_bytes_ = 0;          // before counted_from_, less the default allowance
   std::optional<Instant> failed_at_;    // unless a snapshot has followed
   std::vector<Reply<Result>> waiting_;  // for the next save
   std::unique_ptr<Job> job_;

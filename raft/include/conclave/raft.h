@@ -74,6 +74,7 @@ class StateMachine {
 
 struct Options {
   class Security;
+  static constexpr uint64_t kUnsetPercent = UINT64_MAX;
 
   // This member's ID: not 0, and never reused after a member has lost its data or was removed.
   uint64_t id = 0;
@@ -94,10 +95,13 @@ struct Options {
   // The time limit of each request, and of joining.
   std::chrono::milliseconds request_timeout{7000};
   // The node saves a snapshot and compacts its log after this many entries, or after this many
-  // bytes of them. Members with higher IDs save up to a third earlier, so that they do not all save
-  // at once. The node keeps the log in memory too.
-  uint64_t snapshot_every = 10'000;
-  uint64_t snapshot_every_bytes = 64 << 20;
+  // bytes of them. 0 leaves an option unset, which means 10,000 entries or 64 MiB. If you set
+  // neither these nor snapshot_log_percent, the node also waits until the log is as large as the
+  // last snapshot, up to 1 GiB, or has one entry for each 256 bytes of that. Members with higher
+  // IDs save up to a third earlier, so that they do not all save at once. The node keeps the log in
+  // memory too.
+  uint64_t snapshot_every = 0;
+  uint64_t snapshot_every_bytes = 0;
 
   // Receives the new leader's ID, or 0 while there is none, and the term. A former leader learns of
   // its successor late, so do not use this for mutual exclusion.
@@ -110,8 +114,8 @@ struct Options {
   // unreachable. They stop serving for good when a member with their earlier data connects.
   bool create_if_missing = true;
   // Postpones a snapshot until the log since the last one has also reached this percentage of that
-  // snapshot's size, so that the cost per command does not grow with the state. At most 10,000.
-  uint64_t snapshot_log_percent = 0;
+  // snapshot's size, however large that is. At most 10,000. If unset, see snapshot_every.
+  uint64_t snapshot_log_percent = kUnsetPercent;
   // Runs when this member leads `term`, and has applied all commands of earlier leaders.
   // on_leader_change reports the end of its leadership, but late, so use Node::SubmitInTerm.
   std::function<void(uint64_t term)> on_leader_ready = nullptr;
