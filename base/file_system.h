@@ -44,6 +44,8 @@ class File {
   // Sync does, for neither the file's size is recorded nor the disk's cache emptied. A failure is
   // final, like a Sync's.
   virtual absl::Status WriteBack(uint64_t offset, uint64_t size) = 0;
+  // Starts a WriteBack without waiting for it. A later WriteBack or Sync returns any error.
+  virtual void StartWriteBack(uint64_t /*offset*/, uint64_t /*size*/) {}
 
   // Writes `bytes` at `offset` and makes them durable without blocking the caller, then runs `done`
   // on `lane`. At most one per file may be under way, and no other call on the file meanwhile. Both
@@ -59,6 +61,34 @@ class File {
 
   virtual absl::StatusOr<uint64_t> Size() = 0;
   virtual absl::Status Truncate(uint64_t size) = 0;
+};
+
+// Hands a growing file to the disk in parts, so that the sync of another file waits behind one part
+// at most. The disk takes each part while the next one is being produced.
+class SteadyWriteBack {
+ public:
+  // With 0 bytes it does nothing.
+  explicit SteadyWriteBack(uint64_t part_bytes) : part_bytes_(part_bytes) {}
+
+  // Notes that the file has `size` bytes. If that completes a part, waits for the previous one, and
+  // returns the error of WriteBack.
+  absl::Status OnWritten(File& file, uint64_t size) {
+    // Only whole parts: a page that is written again would go to the disk twice.
+    const uint64_t end = part_bytes_ == 0 ? 0 : size - size % part_bytes_;
+    if (end <= started_) return absl::OkStatus();
+    const uint64_t begin = std::exchange(taken_, started_);
+    absl::Status status = begin < taken_ ? file.WriteBack(begin, taken_ - begin) : absl::OkStatus();
+    file.StartWriteBack(taken_, end - taken_);
+    started_ = end;
+    return status;
+  }
+  // Returns how many bytes were handed to the disk.
+  uint64_t started() const { return started_; }
+
+ private:
+  const uint64_t part_bytes_;
+  uint64_t taken_ = 0;
+  uint64_t started_ = 0;
 };
 
 // What Open does about a file that is there, or is not.

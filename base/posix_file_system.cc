@@ -114,6 +114,13 @@ class PosixDescriptor {
     return ErrnoStatus(errno, "sync_file_range", path_);
   }
 
+  // Without a wait, the call leaves an error of the disk for the next one that waits.
+  void StartWriteBack(uint64_t offset, uint64_t size) const {
+    if (!sync_) return;
+    (void)::sync_file_range(fd(), static_cast<off_t>(offset), static_cast<off_t>(size),
+                            SYNC_FILE_RANGE_WRITE);
+  }
+
  private:
   const ScopedFd fd_;
   const std::string path_;
@@ -161,6 +168,9 @@ class PosixFile : public File {
   absl::Status Sync() override { return file_->SyncContent(); }
   absl::Status WriteBack(uint64_t offset, uint64_t size) override {
     return file_->WriteBack(offset, size);
+  }
+  void StartWriteBack(uint64_t offset, uint64_t size) override {
+    file_->StartWriteBack(offset, size);
   }
 
   void WriteAndSync(uint64_t offset, std::shared_ptr<const std::string> bytes, Executor* lane,

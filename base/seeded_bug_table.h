@@ -337,7 +337,10 @@
   /* Terms, recoveries and failing saves in the Raft library. */ \
   BUG(kSubmitOutlivesTerm, 307, "a command of SubmitInTerm is retried in a later term", "unit test: jepsen-style-tests/simulator/library/simulate_test.cc") \
   BUG(kRecoveryReusesIndexes, 308, "a recovered cluster continues with the next index of its log", "unit test: jepsen-style-tests/simulator/library/simulate_test.cc") \
-  BUG(kUnsavedLogGrows, 309, "a member whose saves fail accepts entries without a limit", "unit test: jepsen-style-tests/simulator/library/simulate_test.cc")
+  BUG(kUnsavedLogGrows, 309, "a member whose saves fail accepts entries without a limit", "unit test: jepsen-style-tests/simulator/library/simulate_test.cc") \
+  /* The index of keys, and loading an engine. */ \
+  BUG(kUnindexedTableIsEmpty, 310, "a key counts as absent although a table of an earlier run is not indexed yet", "durability") \
+  BUG(kLoadedTableNotSynced, 311, "a snapshot is installed although its tables are not durable", "durability")
 // clang-format on
 
 namespace conclave {

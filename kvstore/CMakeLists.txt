@@ -18,7 +18,7 @@ conclave_library(conclave_kv_store_oracle
 conclave_test(conclave_kvstore_test
   SOURCES
     adopt_test.cc chain_test.cc compaction_test.cc judge_command_test.cc key_layout_test.cc kv_encoding_test.cc mvcc_store_test.cc
-    result_table_test.cc store_crash_test.cc store_model_test.cc txn_test.cc large_values_test.cc range_view_test.cc usage_test.cc
+    result_table_test.cc store_crash_test.cc store_model_test.cc txn_test.cc large_values_test.cc loaded_engine_test.cc range_view_test.cc usage_test.cc
     errors_test.cc command_check_test.cc command_test.cc request_identity_test.cc
   APART members_test.cc range_test.cc validate_test.cc
   APART raise_test.cc txn_read_test.cc

@@ -8,7 +8,7 @@
 //
 // How a snapshot is taken over:
 //
-//   incoming = StartIncoming(); fill it; incoming->Flush(); incoming.reset();
+//   loader = StartLoading(); add the rows; loader->Finish()->Flush(); loader.reset();
 //   Adopt();                        the point of no return, durable
 //   engine = Open(); store.Adopt(engine); destroy the old engine
 //   RemoveOld();
@@ -19,6 +19,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "kvstore/engine/engine.h"
+#include "kvstore/engine/engine_loader.h"
 
 namespace conclave::kv {
 
@@ -40,6 +41,14 @@ class EngineHome {
   // A second engine, empty, in place of an earlier incoming one, which must be closed. Nothing of
   // it is live before Adopt. It does not wait for space: whoever fills it looks at its CheckSpace.
   virtual absl::StatusOr<std::unique_ptr<Engine>> StartIncoming() = 0;
+  // Does the same for an engine whose rows come in sorted order.
+  virtual absl::StatusOr<std::unique_ptr<EngineLoader>> StartLoading() {
+    absl::StatusOr<std::unique_ptr<Engine>> engine = StartIncoming();
+    if (!engine.ok()) return engine.status();
+    return std::make_unique<BatchLoader>(*std::move(engine));
+  }
+  // Returns EngineLoader::pointer_bytes_min of those loaders. Any thread.
+  virtual size_t pointer_bytes_min() const { return 0; }
   // The incoming engine, which the caller has flushed and closed, is the live one from now on, also
   // after a crash. The engine that was live may stay open, and nothing that it writes counts any
   // more. Once a call has failed it is not known which one a restart will find: end the process.

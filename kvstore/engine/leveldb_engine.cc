@@ -12,6 +12,7 @@
 #include "base/seeded_bug.h"
 #include "base/text.h"
 #include "kvstore/engine/compaction_gate.h"
+#include "kvstore/engine/key_index.h"
 #include "kvstore/engine/leveldb_compaction.h"
 #include "kvstore/engine/leveldb_env.h"
 #include "kvstore/engine/leveldb_reader.h"
@@ -34,15 +35,11 @@
 namespace conclave::kv {
 namespace {
 
-constexpr int kBloomBitsPerKey = 10;
 // The least that LevelDB takes. A memtable that has more is written out before the next write: one
 // table for each part of a flush, for a write is never parted.
 constexpr size_t kMemtableBytes = 64 << 10;
 constexpr size_t kPinnedBytesMax = 1 << 20;  // a smaller flush is not worth a memtable of its own
 
-// A value file gets about this many times the write buffer's size, because a large value counts
-// only with this share of its bytes. Fewer, larger flushes keep the merging of pointers cheap.
-constexpr size_t kLargeValueDiscount = 2;
 // Deleted values and replaced value files wait at most this long for the flush that frees them.
 constexpr Duration kFreeSpaceAfter = Seconds(1);
 // An own row without meaning, see WriteTable.
@@ -68,6 +65,7 @@ class LevelDbEngine : public Engine {
         logger_(options.log),
         cache_(NewCountingCache(options.block_cache_bytes)),
         filter_(leveldb::NewBloomFilterPolicy(kBloomBitsPerKey)),
+        index_(fs, {history_from_, static_cast<size_t>(options.open_files_max) / 2, !drained_}),
         value_files_(fs, cache_.get(), static_cast<size_t>(options.open_value_files_max)),
         open_bytes_max_(buffer_bytes_max_) {}
 
@@ -123,7 +121,7 @@ class LevelDbEngine : public Engine {
   }
 
  private:
-  Database database() const { return {&env_, db_.get(), &damaged_, &readers_}; }
+  Database database() const { return {&env_, db_.get(), &damaged_, &readers_, &index_}; }
   std::optional<std::string> GetStored(std::string_view key) const;
   // Adds a run that was made of a batch of `bytes` to the buffer. Waits as Write does.
   void AddRun(std::shared_ptr<const SortedRun> run, size_t bytes, const LargeValues& large);
@@ -176,6 +174,7 @@ class LevelDbEngine : public Engine {
   const std::unique_ptr<const leveldb::FilterPolicy> filter_;
   const std::unique_ptr<const leveldb::Comparator> comparator_ = NewCountingComparator();
   mutable TableReaders readers_;
+  mutable KeyIndex index_;
   ValueFiles value_files_;
   std::unique_ptr<leveldb::DB> db_;  // after all it uses
   WriteBuffer buffer_;
@@ -227,6 +226,7 @@ absl::Status LevelDbEngine::Open(const std::string& directory, const LevelDbOpti
   // and read.
   opening.compression = leveldb::kNoCompression;
 
+  env_.SetManifestObserver(std::bind_front(&KeyIndex::OnManifestSynced, &index_));
   leveldb::DB* db = nullptr;
   const leveldb::Status opened = leveldb::DB::Open(opening, directory, &db);
   if (!opened.ok()) return OpeningError(directory, opened);
@@ -299,8 +299,7 @@ std::optional<std::string> LevelDbEngine::GetStored(std::string_view key) const 
   const WriteBuffer::Found found = buffer_.Get(key, &value);
   if (found == WriteBuffer::Found::kValue) return value;
   if (found == WriteBuffer::Found::kDelete) return std::nullopt;
-  gate_.CountLookup();
-  return GetFromTables(database(), key);
+  return GetFromTables(database(), key, [this] { gate_.CountLookup(); });
 }
 
 void LevelDbEngine::Write(const WriteBatch& batch) {

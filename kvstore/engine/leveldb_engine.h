@@ -18,6 +18,11 @@
 
 namespace conclave::kv {
 
+inline constexpr int kBloomBitsPerKey = 10;
+// A value file gets about this many times the write buffer's size, because a large value counts
+// only with this share of its bytes. Fewer, larger flushes keep the merging of pointers cheap.
+inline constexpr size_t kLargeValueDiscount = 2;
+
 struct LevelDbOptions {
   // Written but unflushed bytes kept in memory (write_buffer.h); twice that while a flush is under
   // way. More means fewer compactions, and more of the log to apply again after a crash: with
@@ -38,7 +43,8 @@ struct LevelDbOptions {
   size_t table_bytes = 8 << 20;
   size_t block_cache_bytes = 32 << 20;
   // Table files kept open, each with 12 KiB of index and filter for a MiB: enough for the latest
-  // records of 40 million keys of 256 bytes, or a get has to read those first.
+  // records of 40 million keys of 256 bytes, or a get has to read those first. The index of
+  // keys (key_index.h) keeps up to half as many open again.
   int open_files_max = 1536;
   // Value files kept open, each with up to twice write_buffer_bytes of values.
   int open_value_files_max = 768;

@@ -144,6 +144,7 @@ class DiskFile : public leveldb::WritableFile {
 
   leveldb::Status Append(const leveldb::Slice& bytes) override {
     buffer_.append(bytes.data(), bytes.size());
+    if (is_observed_) unsynced_.append(bytes.data(), bytes.size());
     return buffer_.size() < kWriteBufferBytes ? leveldb::Status::OK() : WriteBuffer();
   }
   // LevelDB asks for it after each block of a table, and needs it of none of its files: what must
@@ -153,12 +154,13 @@ class DiskFile : public leveldb::WritableFile {
   leveldb::Status Sync() override {
     if (leveldb::Status status = WriteBuffer(); !status.ok()) return status;
     OrDie(file_->Sync());
-    written_back_ = written_;
     // The name of a new file as well: once LevelDB has synced a table it writes the manifest that
     // counts on it.
     if (!name_durable_ && !SEEDED_BUG(kEngineNamesNotSynced))
       OrDie(env_->fs_->SyncDirectory(DirectoryOf(path_)));
     name_durable_ = true;
+    if (is_observed_) env_->on_manifest_(path_, written_ - unsynced_.size(), unsynced_);
+    unsynced_.clear();
     return leveldb::Status::OK();
   }
 
@@ -170,12 +172,9 @@ class DiskFile : public leveldb::WritableFile {
     written_ += buffer_.size();
     buffer_.clear();
     env_->Resize(path_, written_);
-    const uint64_t new_bytes = written_ - written_back_;
-    if (env_->write_back_bytes_ != 0 && new_bytes >= env_->write_back_bytes_) {
-      OrDie(file_->WriteBack(written_back_, new_bytes));
-      written_back_ = written_;
-      env_->KeepPace(new_bytes);
-    }
+    const uint64_t started = write_back_.started();
+    OrDie(write_back_.OnWritten(*file_, written_));
+    if (write_back_.started() > started) env_->KeepPace(write_back_.started() - started);
     return status_;
   }
 
@@ -186,8 +185,10 @@ class DiskFile : public leveldb::WritableFile {
   // An error is final. A compaction retries a failed flush, so the manifest would list both tables.
   leveldb::Status status_;
   uint64_t written_ = 0;
-  uint64_t written_back_ = 0;
+  SteadyWriteBack write_back_{env_->write_back_bytes_};
   bool name_durable_ = false;
+  const bool is_observed_ = env_->on_manifest_ && IsManifest(path_);
+  std::string unsynced_;  // if it is observed
 };
 
 // LevelDB's log: forgets what it is given.

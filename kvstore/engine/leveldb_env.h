@@ -55,6 +55,11 @@ class LevelDbEnv : public leveldb::Env {
     // How many bytes a second it may write from now on; 0: as many as it can.
     std::function<uint64_t()> pace;
   };
+  // Sets what gets the records of a manifest once they are durable, and before LevelDB acts on
+  // them. It runs on LevelDB's thread, and may block. Once, before the database is opened.
+  using ManifestObserver =
+      std::function<void(const std::string& path, uint64_t offset, std::string_view records)>;
+  void SetManifestObserver(ManifestObserver observer) { on_manifest_ = std::move(observer); }
   // Once, after the database is open.
   void SetCompactionRules(CompactionRules rules);
   // What waits at the gate is asked about again.
@@ -147,6 +152,7 @@ class LevelDbEnv : public leveldb::Env {
   ReadAhead read_ahead_;             // in tables
   ReadRepair repair_{fs_};
   std::function<void()> while_full_;
+  ManifestObserver on_manifest_;
   mutable std::mutex mutex_;
   bool running_background_ = false;  // guarded by mutex_, like all below
   bool waits_for_space_ = false;

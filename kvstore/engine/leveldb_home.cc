@@ -13,6 +13,7 @@
 #include "base/probe.h"
 #include "base/seeded_bug.h"
 #include "base/text.h"
+#include "kvstore/engine/leveldb_loader.h"
 
 namespace conclave::kv {
 namespace {
@@ -40,6 +41,8 @@ class LevelDbHome : public EngineHome {
   absl::StatusOr<std::unique_ptr<Engine>> Open() override;
   bool damaged() const override { return damaged_; }
   absl::StatusOr<std::unique_ptr<Engine>> StartIncoming() override;
+  absl::StatusOr<std::unique_ptr<EngineLoader>> StartLoading() override;
+  size_t pointer_bytes_min() const override { return PointerBytesMin(options_); }
   absl::Status Adopt() override;
   absl::Status DropIncoming() override;
   absl::Status RemoveOld() override;
@@ -52,6 +55,8 @@ class LevelDbHome : public EngineHome {
     return fmt::format("{}/{}", directory_, NameOf(number));
   }
 
+  // Chooses the number of the incoming engine, and returns its options.
+  absl::StatusOr<LevelDbOptions> PrepareIncoming();
   // Finds out which engine is the live one, and removes all others.
   absl::Status Begin();
   absl::Status SetUp(const std::vector<std::string>& names);
@@ -205,13 +210,25 @@ absl::Status LevelDbHome::RemoveEngine(uint64_t& number) {
 
 // ---- Snapshots. ----
 
-absl::StatusOr<std::unique_ptr<Engine>> LevelDbHome::StartIncoming() {
+absl::StatusOr<LevelDbOptions> LevelDbHome::PrepareIncoming() {
   CHECK_MSG(live_ != 0, "an incoming engine before the live one was opened");
   if (absl::Status status = DropIncoming(); !status.ok()) return status;
   incoming_ = live_ + 1;
   LevelDbOptions options = options_;
   options.waits_for_space = false;
-  return OpenLevelDbEngine(fs_, PathOf(incoming_), options);
+  return options;
+}
+
+absl::StatusOr<std::unique_ptr<Engine>> LevelDbHome::StartIncoming() {
+  const absl::StatusOr<LevelDbOptions> options = PrepareIncoming();
+  if (!options.ok()) return options.status();
+  return OpenLevelDbEngine(fs_, PathOf(incoming_), *options);
+}
+
+absl::StatusOr<std::unique_ptr<EngineLoader>> LevelDbHome::StartLoading() {
+  const absl::StatusOr<LevelDbOptions> options = PrepareIncoming();
+  if (!options.ok()) return options.status();
+  return NewLevelDbLoader(fs_, PathOf(incoming_), *options);
 }
 
 absl::Status LevelDbHome::Adopt() {

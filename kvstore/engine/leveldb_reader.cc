@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "kvstore/engine/cached_only.h"
 #include "kvstore/engine/corruption_guard.h"
+#include "kvstore/engine/key_index.h"
 #include "kvstore/engine/merged_iterator.h"
 #include "kvstore/engine/table_iterator.h"
 
@@ -52,8 +53,13 @@ void Database::OrDie(const absl::Status& status, std::string_view what) const {
   OrDie(ToLevelDb(status), what);
 }
 
-std::optional<std::string> GetFromTables(Database database, std::string_view key) {
+std::optional<std::string> GetFromTables(Database database, std::string_view key,
+                                         const std::function<void()>& on_search) {
   std::optional<std::string> value(std::in_place);
+  const KeyIndex::Found found = database.index->Find(key, *value);
+  if (found == KeyIndex::Found::kAbsent || CachedOnly::HasMissed()) return std::nullopt;
+  if (found == KeyIndex::Found::kValue) return value;
+  if (on_search) on_search();
   const leveldb::Status status = database.db->Get({}, ToSlice(key), &*value);
   database.env->Drain();
   if (status.IsNotFound() || CachedOnly::HasMissed()) return std::nullopt;

@@ -22,6 +22,8 @@
 
 namespace conclave::kv {
 
+class KeyIndex;
+
 // The state that all readers of one database share.
 class TableReaders {
  public:
@@ -51,14 +53,16 @@ struct Database {
   leveldb::DB* db;
   const std::function<void()>* damaged;  // LevelDbOptions::damaged
   TableReaders* readers;
+  KeyIndex* index;
 
   // End the process unless the status is OK.
   void OrDie(const leveldb::Status& status, std::string_view what) const;
   void OrDie(const absl::Status& status, std::string_view what) const;
 };
 
-// Reads the newest state.
-std::optional<std::string> GetFromTables(Database database, std::string_view key);
+// Reads the newest state. Calls `on_search`, if it is set, before LevelDB has to search its tables.
+std::optional<std::string> GetFromTables(Database database, std::string_view key,
+                                         const std::function<void()>& on_search = nullptr);
 
 // The buffer is looked at before the database: what leaves it meanwhile is in the database by then.
 class LevelDbView : public EngineView {

@@ -27,7 +27,7 @@ bool ApplyEdit(std::string_view edit, ManifestTables& tables) {
     if (tag != kAdded) continue;
     ManifestTable& table = tables[in.Varint()];
     table.level = number;
-    in.Varint();  // its size
+    table.bytes = in.Varint();
     table.first = read_key();
     table.last = read_key();
   }
@@ -37,26 +37,31 @@ bool ApplyEdit(std::string_view edit, ManifestTables& tables) {
 }  // namespace
 
 // LevelDB's doc/log_format.md describes the file.
-std::optional<ManifestTables> ReadManifest(FileSystem& fs, const std::string& directory) {
+bool ApplyManifestRecords(std::string_view records, uint64_t offset, ManifestTables& tables) {
   constexpr size_t kLogBlockBytes = 32768;
   constexpr size_t kLogHeaderBytes = 7;
+  std::string edit;
+  for (ByteReader in(records); !in.finished();) {
+    const size_t left = kLogBlockBytes - (offset + in.offset()) % kLogBlockBytes;
+    if (left < kLogHeaderBytes) in.Take(left);
+    const uint32_t crc = in.Fixed32();
+    const size_t low = in.Byte();
+    const std::string_view piece = in.Take(1 + low + size_t{256} * in.Byte());
+    if (!in.ok() || MaskedCrc(piece) != crc) return false;
+    edit.append(piece.substr(1));
+    const bool ends_record = piece.front() == 1 || piece.front() == 4;
+    if (ends_record && !ApplyEdit(std::exchange(edit, {}), tables)) return false;
+  }
+  return edit.empty();
+}
+
+std::optional<ManifestTables> ReadManifest(FileSystem& fs, const std::string& directory) {
   const std::string current = ReadFile(fs, directory + "/CURRENT").value_or("");
   const auto log = ReadFile(fs, directory + "/" + current.substr(0, current.find('\n')));
   // An incomplete last record may have added a table whose entries the WAL no longer has.
   if (!log.ok() || log->empty() || EndOfManifest(*log) != log->size()) return std::nullopt;
   ManifestTables tables;
-  std::string edit;
-  for (ByteReader in(*log); !in.finished();) {
-    const size_t left = kLogBlockBytes - in.offset() % kLogBlockBytes;
-    if (left < kLogHeaderBytes) in.Take(left);
-    const uint32_t crc = in.Fixed32();
-    const size_t low = in.Byte();
-    const std::string_view piece = in.Take(1 + low + size_t{256} * in.Byte());
-    if (!in.ok() || MaskedCrc(piece) != crc) return std::nullopt;
-    edit.append(piece.substr(1));
-    const bool ends_record = piece.front() == 1 || piece.front() == 4;
-    if (ends_record && !ApplyEdit(std::exchange(edit, {}), tables)) return std::nullopt;
-  }
+  if (!ApplyManifestRecords(*log, 0, tables)) return std::nullopt;
   return tables;
 }
 

@@ -9,13 +9,6 @@
 namespace conclave::kv {
 namespace {
 
-std::optional<RowValue> LargeValueOf(const ValueLayout& layout, std::string_view key,
-                                     std::string_view row) {
-  if (row.size() <= layout.bytes_min || !layout.has_values(key)) return std::nullopt;
-  const std::optional<RowValue> value = layout.locate(key, row);
-  return value && row.size() - value->offset >= layout.bytes_min ? value : std::nullopt;
-}
-
 size_t FirstHistoryRow(const ValueLayout& layout, const SortedRun& run) {
   return run.LowerBound(layout.owner_key({}));
 }
@@ -41,6 +34,13 @@ void PrefixFormat(const ValueLayout& layout, const SortedRun& sealed, bool has_f
 }
 
 }  // namespace
+
+std::optional<RowValue> LargeValueOf(const ValueLayout& layout, std::string_view key,
+                                     std::string_view row) {
+  if (row.size() <= layout.bytes_min || !layout.has_values(key)) return std::nullopt;
+  const std::optional<RowValue> value = layout.locate(key, row);
+  return value && row.size() - value->offset >= layout.bytes_min ? value : std::nullopt;
+}
 
 LargeValues FindLargeValues(const ValueLayout& layout, const WriteBatch& batch) {
   LargeValues large;

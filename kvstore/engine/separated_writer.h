@@ -19,6 +19,10 @@ namespace conclave::kv {
 // The row that holds the list of value files.
 inline constexpr std::string_view kValueFileListKey{"\0values", 7};
 
+// Returns the value of a row if it belongs in a value file.
+std::optional<RowValue> LargeValueOf(const ValueLayout& layout, std::string_view key,
+                                     std::string_view row);
+
 // What a batch means for the value files.
 struct LargeValues {
   uint64_t put_bytes = 0;  // in history rows

@@ -9,11 +9,13 @@
 #include "base/crc32c.h"
 #include "base/probe.h"
 #include "base/seeded_bug.h"
+#include "kvstore/engine/value_pointer.h"
 
 namespace conclave::kv {
 namespace {
 
 constexpr size_t kSumBytes = 4;
+constexpr size_t kReservedBytesMax = 8 << 20;
 enum class ChunkKind : uint8_t { kMoreFollow = 0, kLast = 1 };
 
 void PutPiece(std::string& out, std::string_view piece) {
@@ -26,9 +28,9 @@ struct Row {
   std::string_view value;
 };
 
-// One row as it lies in a chunk, which is also how it enters the totals.
-void AddRow(std::string_view encoded, SnapshotTotals& totals) {
-  ++totals.rows;
+// Rows enter the totals as they are encoded in a chunk.
+void AddRows(std::string_view encoded, uint64_t count, SnapshotTotals& totals) {
+  totals.rows += count;
   totals.crc32c = ExtendCrc32c(totals.crc32c, encoded);
 }
 
@@ -36,6 +38,7 @@ void AddRow(std::string_view encoded, SnapshotTotals& totals) {
 struct Chunk {
   std::string_view after_key;
   std::string_view rows;
+  uint64_t count = 0;                    // of rows
   std::optional<SnapshotTotals> totals;  // of the last one
 };
 
@@ -64,6 +67,7 @@ absl::StatusOr<Chunk> Parse(std::string_view bytes) {
   while (const std::optional<Row> row = ReadRow(in)) {
     if (row->key <= previous) return Damaged();
     previous = row->key;
+    ++chunk.count;
     end = in.offset();
   }
   chunk.rows = bytes.substr(begin, end - begin);
@@ -79,38 +83,53 @@ absl::StatusOr<Chunk> Parse(std::string_view bytes) {
 
 // ---- Reading. ----
 
+std::string_view SnapshotReader::RowAt(const Iterator& it) const {
+  if (it.key() >= owners_from_) return it.value();
+  const std::string_view stored = it.value_or_pointer();
+  const std::optional<ValuePointer> pointer = ParseValuePointer(stored);
+  if (!pointer || pointer->size < pointer_bytes_min_) return it.value();
+  SIM_REACHED("kv.snapshot.pointer_sent");
+  return stored;
+}
+
 std::string SnapshotReader::Next(std::string_view after_key, size_t bytes_max) {
   if (after_key < handed_out_) SIM_REACHED("kv.snapshot.resumed");
   const std::string after(std::min(after_key, std::string_view(handed_out_)));
-  std::string body(1, '\0');
-  PutPiece(body, after);
+  std::string chunk(kSumBytes + 1, '\0');
+  chunk.reserve(std::min(bytes_max, kReservedBytesMax) * 9 / 8);
+  PutPiece(chunk, after);
+  last_key_ = after;
 
   const std::unique_ptr<Iterator> it = view_->NewIterator();
   it->Seek(after);
   if (it->Valid() && it->key() == after) it->Next();
   const bool resumed = after < handed_out_;
   if (SEEDED_BUG(kSnapshotResumeSkipsRow) && resumed && it->Valid()) it->Next();
-  for (bool first = true; it->Valid() && (first || body.size() < bytes_max); it->Next()) {
+  size_t new_from = chunk.size();  // the rows from here on were never handed out
+  uint64_t new_rows = 0;
+  for (bool first = true; it->Valid() && (first || chunk.size() - kSumBytes < bytes_max);
+       it->Next()) {
     if (SEEDED_BUG(kResultsNotInSnapshot) && it->key().starts_with('q')) continue;
-    const size_t begin = body.size();
-    PutPiece(body, it->key());
-    PutPiece(body, it->value());
-    if (it->key() > handed_out_) {
-      handed_out_ = it->key();
-      AddRow(std::string_view(body).substr(begin), totals_);
+    PutPiece(chunk, it->key());
+    PutPiece(chunk, RowAt(*it));
+    last_key_ = it->key();
+    if (new_rows > 0 || last_key_ > handed_out_) {
+      ++new_rows;
+    } else {
+      new_from = chunk.size();
     }
     first = false;
   }
-  PutVarint(body, 0);
+  if (new_rows > 0) handed_out_ = last_key_;
+  AddRows(std::string_view(chunk).substr(new_from), new_rows, totals_);
+  PutVarint(chunk, 0);
   if (!it->Valid()) {
-    body.front() = static_cast<char>(ChunkKind::kLast);
-    PutFixed64(body, totals_.rows);
-    PutFixed32(body, totals_.crc32c);
+    chunk[kSumBytes] = static_cast<char>(ChunkKind::kLast);
+    PutFixed64(chunk, totals_.rows);
+    PutFixed32(chunk, totals_.crc32c);
   }
-  std::string chunk;
-  chunk.reserve(kSumBytes + body.size());
-  PutFixed32(chunk, Crc32c(body));
-  return chunk.append(body);
+  StoreFixed32(chunk.data(), Crc32c(std::string_view(chunk).substr(kSumBytes)));
+  return chunk;
 }
 
 // ---- Writing. ----
@@ -123,22 +142,19 @@ absl::Status SnapshotWriter::Write(std::string_view chunk) {
     return absl::FailedPreconditionError("snapshot chunk received out of order");
   }
 
-  WriteBatch batch;
   SnapshotTotals totals = totals_;
-  std::string_view last = last_key_;
-  ByteReader in(parsed->rows);
-  for (size_t begin = 0; begin < parsed->rows.size(); begin = in.offset()) {
-    const std::optional<Row> row = ReadRow(in);
-    CHECK(row);
-    batch.Put(row->key, row->value);
-    AddRow(parsed->rows.substr(begin, in.offset() - begin), totals);
-    last = row->key;
-  }
+  AddRows(parsed->rows, parsed->count, totals);
   if (parsed->totals && *parsed->totals != totals) {
     return absl::DataLossError("the snapshot's rows do not match the sender's totals");
   }
-  if (!batch.empty()) engine_->Write(batch);
-  if (absl::Status status = engine_->CheckSpace(); !status.ok()) return status;
+  std::string_view last = last_key_;
+  for (ByteReader in(parsed->rows); !in.finished();) {
+    const std::optional<Row> row = ReadRow(in);
+    CHECK(row);
+    loader_->Add(row->key, row->value);
+    last = row->key;
+  }
+  if (absl::Status status = loader_->EndBatch(); !status.ok()) return status;
   last_key_ = last;
   totals_ = totals;
   finished_ = parsed->totals.has_value();

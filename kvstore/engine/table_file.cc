@@ -71,30 +71,39 @@ bool CorrectFlippedBit(std::span<char> block) {
   return true;
 }
 
-std::optional<std::vector<TableEntry>> ParseBlock(std::string_view block) {
-  if (block.size() < kTrailerBytes + 4) return std::nullopt;
+[[gnu::flatten]] bool VisitBlock(std::string_view block, std::string& scratch,
+                                 absl::FunctionRef<bool(const TableEntryView&)> visit) {
+  if (block.size() < kTrailerBytes + 4) return false;
   const size_t end = block.size() - kTrailerBytes - 4;
   const uint64_t restart_bytes = uint64_t{4} * LoadFixed32(block.data() + end);
-  if (restart_bytes == 0 || restart_bytes > end) return std::nullopt;
-  std::vector<TableEntry> entries;
-  std::string key;
+  if (restart_bytes == 0 || restart_bytes > end) return false;
+  size_t tagged_bytes = 0;  // of the previous key
   for (ByteReader in(block.substr(0, end - restart_bytes)); !in.finished();) {
     const uint64_t shared = in.Varint();
-    const uint64_t own = in.Varint();
+    const uint64_t own_bytes = in.Varint();
     const uint64_t value_bytes = in.Varint();
-    if (shared > key.size()) return std::nullopt;
-    key.resize(shared);
-    key.append(in.Take(own));
+    const std::string_view own = in.Take(own_bytes);
     const std::string_view value = in.Take(value_bytes);
-    if (!in.ok() || key.size() < kKeyTagBytes) return std::nullopt;
-    const size_t key_bytes = key.size() - kKeyTagBytes;
-    const uint64_t tag = LoadFixed64(key.data() + key_bytes);
-    TableEntry entry{key.substr(0, key_bytes), tag >> 8, (tag & 0xff) == 0, value};
-    if ((tag & 0xff) > 1 || (!entries.empty() && entry.key < entries.back().key)) {
-      return std::nullopt;
-    }
-    entries.push_back(std::move(entry));
+    if (!in.ok() || shared > tagged_bytes || shared + own.size() < kKeyTagBytes) return false;
+    tagged_bytes = shared + own.size();
+    if (scratch.size() < tagged_bytes) scratch.resize(tagged_bytes);
+    std::ranges::copy(own, scratch.data() + shared);
+    const std::string_view key(scratch.data(), tagged_bytes - kKeyTagBytes);
+    const uint64_t tag = LoadFixed64(key.data() + key.size());
+    if ((tag & 0xff) > 1) return false;
+    if (!visit({key, tag >> 8, (tag & 0xff) == 0, value})) break;
   }
+  return true;
+}
+
+std::optional<std::vector<TableEntry>> ParseBlock(std::string_view block) {
+  std::vector<TableEntry> entries;
+  std::string scratch;
+  const bool parsed = VisitBlock(block, scratch, [&entries](const TableEntryView& entry) {
+    entries.push_back({std::string(entry.key), entry.sequence, entry.is_delete, entry.value});
+    return true;
+  });
+  if (!parsed || !std::ranges::is_sorted(entries, {}, &TableEntry::key)) return std::nullopt;
   return entries;
 }
 

@@ -35,6 +35,19 @@ struct TableEntry {
   std::string_view value;  // points into the block
 };
 
+// A TableEntry whose key is valid until the next one.
+struct TableEntryView {
+  std::string_view key;
+  uint64_t sequence = 0;
+  bool is_delete = false;
+  std::string_view value;
+};
+
+// Visits the entries of a block until `visit` returns false. `scratch` holds their keys. Returns
+// false if an entry is malformed. Does not verify the checksum.
+bool VisitBlock(std::string_view block, std::string& scratch,
+                absl::FunctionRef<bool(const TableEntryView&)> visit);
+
 // Returns the entries of a data or index block, or nothing if it is malformed. Does not verify the
 // checksum.
 std::optional<std::vector<TableEntry>> ParseBlock(std::string_view block);

@@ -94,7 +94,8 @@ ValueFileWriter::ValueFileWriter(FileSystem* fs, std::string path, uint64_t numb
     : fs_(fs),
       path_(std::move(path)),
       with_space_(std::move(with_space)),
-      info_{.number = number} {}
+      info_{.number = number},
+      write_back_(kWriteBackBytes) {}
 
 absl::Status ValueFileWriter::Add(ValueId id, std::string_view value) {
   CHECK(info_.count == 0 || info_.last < id);
@@ -150,11 +151,7 @@ absl::Status ValueFileWriter::Write(std::string_view bytes) {
   });
   if (!status.ok()) return status;
   written_ += bytes.size();
-  // Only whole parts: a page that is written again would go to the disk twice.
-  const uint64_t end = written_ - written_ % kWriteBackBytes;
-  if (end == written_back_) return status;
-  const uint64_t begin = std::exchange(written_back_, end);
-  return file_->WriteBack(begin, end - begin);
+  return write_back_.OnWritten(*file_, written_);
 }
 
 ValueFileReader::ValueFileReader(std::unique_ptr<File> file, std::string path,

@@ -17,11 +17,14 @@ std::optional<ValuePointer> ParseValuePointer(std::string_view row) {
 }
 
 void SetValuePointer(std::string_view row, size_t offset, std::string& out) {
-  const std::string_view value = row.substr(offset);
+  SetValuePointer(row.substr(0, offset), row.substr(offset), out);
+}
+
+void SetValuePointer(std::string_view head, std::string_view value, std::string& out) {
   out.assign(kValuePointerTag);
   PutVarint(out, value.size());
   PutFixed64(out, Hash64(value));
-  out.append(row.substr(0, offset));
+  out.append(head);
 }
 
 }  // namespace conclave::kv

@@ -62,5 +62,7 @@ std::optional<ValuePointer> ParseValuePointer(std::string_view row);
 
 // Replaces `out` by the pointer for a row whose value begins at `offset`.
 void SetValuePointer(std::string_view row, size_t offset, std::string& out);
+// Does the same for the row that is `head` followed by `value`.
+void SetValuePointer(std::string_view head, std::string_view value, std::string& out);
 
 }  // namespace conclave::kv

@@ -31,6 +31,8 @@ struct Totals {
   friend bool operator==(const Totals&, const Totals&) = default;
 };
 
+// Puts the row of the bucket that begins at `start`.
+void PutTotals(WriteBatch& batch, std::string_view start, const Totals& totals);
 // Returns the totals in the row of a bucket, or nothing if it is malformed.
 std::optional<Totals> ParseTotals(std::string_view row);
 

@@ -34,6 +34,6 @@ conclave_add_test(sim_canary LABELS sim load covered COMMAND ${kill_mutants} --s
   --mutant replica-skips-read-index --mutant replica-raises-no-space --mutant minority-raises-no-space
   --mutant stall-of-all-disks-deposes --mutant stall-of-all-disks-exits --mutant takeover-without-trial --mutant large-message-is-silence
   --mutant bad-links-endured --mutant early-campaign-deposes --mutant busy-leader-replaced --mutant hung-disk-endured
-  --mutant raise-falls-short --mutant overtaken-raise-applied)
+  --mutant raise-falls-short --mutant overtaken-raise-applied --mutant unindexed-table-is-empty --mutant loaded-table-not-synced)
 conclave_add_test(sim_fresh LABELS sim load full slow COMMAND ${simulate} --fresh --seeds 3000)
 conclave_add_test(sim_mutants LABELS sim load full slow COMMAND ${kill_mutants})
