@@ -101,13 +101,15 @@ class BoltReader::Walk {
     Step step;
     step.number = page;
     absl::Status status =
-        ReadWhole(file_, page, page * meta_.page_bytes, kBoltPageHeaderBytes, step.bytes);
+        ReadWhole(file_, page, page * meta_.page_bytes, meta_.page_bytes, step.bytes);
     if (!status.ok()) return status;
     step.header = LoadBoltPageHeader(step.bytes.data());
     status = CheckHeader(page, step.header);
     if (!status.ok()) return status;
     const size_t bytes = (uint64_t{step.header.overflow} + 1) * meta_.page_bytes;
-    status = ReadWhole(file_, page, page * meta_.page_bytes, bytes, step.bytes);
+    if (bytes > step.bytes.size()) {
+      status = ReadWhole(file_, page, page * meta_.page_bytes, bytes, step.bytes);
+    }
     if (status.ok()) path_.push_back(std::move(step));
     return status;
   }

@@ -4,11 +4,13 @@
 
 #include <algorithm>
 #include <limits>
+#include <map>
 #include <optional>
 #include <utility>
 
 #include "base/text.h"
 #include "kvstore/backup/etcd_buckets.h"
+#include "kvstore/backup/history_loader.h"
 #include "kvstore/backup/snapshot_status.h"
 #include "kvstore/backup/store_builder.h"
 #include "kvstore/command.h"
@@ -32,8 +34,8 @@ bool Parse(std::string_view bytes, Message& message) {
 
 class Restoration {
  public:
-  Restoration(BoltReader& reader, const RestoreOptions& options, Engine* engine)
-      : reader_(reader), options_(options), engine_(*engine), builder_(engine, options.position) {}
+  Restoration(BoltReader& reader, const RestoreOptions& options, EngineLoader& loader)
+      : reader_(reader), options_(options), loader_(loader) {}
 
   absl::StatusOr<RestoredStore> Run() {
     absl::Status status = CheckIsStore(reader_);
@@ -42,30 +44,47 @@ class Restoration {
     if (status.ok()) status = TakeLeases();
     if (status.ok()) status = TakeAuth();
     if (status.ok()) status = TakeAlarms();
-    if (status.ok()) status = TakeKeys();
-    if (status.ok()) status = engine_.CheckSpace();
     if (!status.ok()) return status;
-    const int64_t bump = options_.clock ? BumpByClock(*options_.clock) : options_.bump_revision;
-    if (builder_.revision() > kRestoredRevisionMax - bump) {
-      return absl::InvalidArgumentError(
-          fmt::format("--bump-revision: expected {} at most, because the snapshot has revision {}",
-                      kRestoredRevisionMax - builder_.revision(), builder_.revision()));
-    }
-    if (raised_to_ > 0) builder_.MarkRestored(raised_to_);
-    TakeTree(bump);
-    builder_.Finish(options_.members, bump);
-    result_.revision = builder_.revision();
-    result_.keys = builder_.keys();
+    const absl::StatusOr<LoadedHistory> history = TakeKeys();
+    const absl::StatusOr<Engine*> engine = history.ok() ? loader_.Finish() : history.status();
+    if (!engine.ok()) return engine.status();
+    status = Build(**engine, *history);
+    if (!status.ok()) return status;
+    (*engine)->Flush();
+    if (status = (*engine)->CheckSpace(); !status.ok()) return status;
     return std::move(result_);
   }
 
  private:
-  int64_t BumpByClock(RestoreClock clock) {
+  absl::Status Build(Engine& engine, const LoadedHistory& history) {
+    StoreBuilder builder(&engine, options_.position);
+    if (predecessor_) builder.SetPredecessor(*predecessor_);
+    builder.SetCompaction(compaction_);
+    for (const auto& [id, ttl_seconds] : leases_) builder.AddLease(id, ttl_seconds);
+    if (auth_) builder.AddAuth(*auth_);
+    if (absl::Status status = builder.AddLoaded(history); !status.ok()) return status;
+    builder.Reach(raised_to_);
+    const int64_t bump =
+        options_.clock ? BumpByClock(*options_.clock, builder.revision()) : options_.bump_revision;
+    if (builder.revision() > kRestoredRevisionMax - bump) {
+      return absl::InvalidArgumentError(
+          fmt::format("--bump-revision: expected {} at most, because the snapshot has revision {}",
+                      kRestoredRevisionMax - builder.revision(), builder.revision()));
+    }
+    if (raised_to_ > 0) builder.MarkRestored(raised_to_);
+    TakeTree(builder, bump);
+    builder.Finish(options_.members, bump);
+    result_.revision = builder.revision();
+    result_.keys = builder.keys();
+    return absl::OkStatus();
+  }
+
+  int64_t BumpByClock(RestoreClock clock, int64_t revision) {
     clock.source_knows_slow_clock = names_cluster_;
-    const RaisedRevision raised = RevisionAfterRestore(builder_.revision(), clock);
+    const RaisedRevision raised = RevisionAfterRestore(revision, clock);
     result_.warning = raised.warning;
     raised_to_ = raised.revision;
-    return raised_to_ - builder_.revision();
+    return raised_to_ - revision;
   }
 
   absl::Status TakeCompaction() {
@@ -73,7 +92,7 @@ class Restoration {
     std::optional<int64_t> finished;
     const auto take = [&](std::string_view key, std::string_view value) {
       names_cluster_ |= key == kSourceClusterKey;
-      if (key == kSourceHistoryKey) builder_.SetPredecessor(value);
+      if (key == kSourceHistoryKey) predecessor_ = value;
       const bool is_scheduled = key == kScheduledCompactionKey;
       if (!is_scheduled && key != kFinishedCompactionKey) return absl::OkStatus();
       const std::optional<RevisionKey> revision = ParseRevisionKey(value);
@@ -85,8 +104,7 @@ class Restoration {
     };
     if (absl::Status status = reader_.ReadBucket(kMetaBucket, take); !status.ok()) return status;
     const int64_t removed = finished.value_or(-1);
-    builder_.SetCompaction(
-        {.revision = std::max(removed, scheduled.value_or(-1)), .removed = removed});
+    compaction_ = {.revision = std::max(removed, scheduled.value_or(-1)), .removed = removed};
     return absl::OkStatus();
   }
 
@@ -97,7 +115,8 @@ class Restoration {
           static_cast<uint64_t>(lease.id()) != LoadOrdered64(key.data())) {
         return Damaged(kLeaseBucket, "leases with their ids");
       }
-      builder_.AddLease(lease.id(), lease.ttl());
+      leases_.emplace(lease.id(), lease.ttl());
+      sum_.AddLease(lease.id());
       ++result_.leases;
       return absl::OkStatus();
     });
@@ -117,8 +136,9 @@ class Restoration {
     if (status.ok()) status = TakeNamed(kRoleBucket, auth.roles);
     if (!status.ok()) return status;
     if (auth.revision == 1 && auth.users.empty() && auth.roles.empty()) return absl::OkStatus();
-    builder_.AddAuth(auth);
+    sum_.AddAuth(auth);
     result_.users = auth.users.size();
+    auth_ = std::move(auth);
     return absl::OkStatus();
   }
 
@@ -145,22 +165,31 @@ class Restoration {
     return status;
   }
 
-  absl::Status TakeKeys() {
-    return reader_.ReadBucket(kKeyBucket, [this](std::string_view key, std::string_view value) {
-      absl::Status status = TakeChange(key, value);
-      // An engine that nobody waits for says so when its disk is full.
-      return status.ok() ? engine_.CheckSpace() : status;
-    });
+  absl::StatusOr<LoadedHistory> TakeKeys() {
+    const auto read = [this](HistorySource::Visit visit) {
+      last_change_ = {};
+      return reader_.ReadBucket(kKeyBucket, [&](std::string_view key, std::string_view value) {
+        return TakeChange(key, value, visit);
+      });
+    };
+    return LoadHistory({.read = read,
+                        .has_lease = [this](int64_t id) { return leases_.contains(id); },
+                        .compaction = compaction_,
+                        .sum = sum_,
+                        .bytes = reader_.size_bytes(),
+                        .sort_bytes = options_.sort_bytes,
+                        .progress = options_.progress},
+                       loader_);
   }
 
-  absl::Status TakeChange(std::string_view key, std::string_view value) {
+  absl::Status TakeChange(std::string_view key, std::string_view value,
+                          HistorySource::Visit visit) {
     const std::optional<RevisionKey> at = ParseRevisionKey(key);
     if (!at || !IsRevision(at->revision)) return Damaged(kKeyBucket, "revisions as keys");
     const Revision revision = at->revision;
     // `backup restore` or etcdutl has raised the revision.
     if (value.empty()) {
       raised_to_ = revision.main;
-      builder_.Reach(raised_to_);
       return absl::OkStatus();
     }
     // The keys of a put and a delete differ even if their revision is the same.
@@ -175,16 +204,16 @@ class Restoration {
     if (!parses || !counts) {
       return Damaged(kKeyBucket, fmt::format("a change of a key at revision {}", revision.main));
     }
-    if (at->is_delete) {
-      builder_.Delete(revision, record_.key());
-    } else {
-      builder_.Put(revision, record_);
-    }
-    return absl::OkStatus();
+    EventView change;
+    change.is_delete = at->is_delete;
+    change.key = record_.key();
+    if (!at->is_delete) change.record = RecordOf(revision, record_);
+    change.record.mod = revision;
+    return visit(change);
   }
 
-  void TakeTree(int64_t bump) {
-    const absl::StatusOr<bool> enabled = builder_.EnableTree(bump);
+  void TakeTree(StoreBuilder& builder, int64_t bump) {
+    const absl::StatusOr<bool> enabled = builder.EnableTree(bump);
     result_.has_tree = enabled.value_or(false);
     if (result_.has_tree) result_.notes.emplace_back("The ZooKeeper tree was restored");
     if (enabled.ok()) return;
@@ -202,8 +231,12 @@ class Restoration {
 
   BoltReader& reader_;
   const RestoreOptions& options_;
-  const Engine& engine_;
-  StoreBuilder builder_;
+  EngineLoader& loader_;
+  std::optional<std::string> predecessor_;
+  BackupCompaction compaction_;
+  std::map<int64_t, int64_t> leases_;  // their TTLs
+  std::optional<AuthBackup> auth_;
+  BuiltSum sum_;
   mvccpb::KeyValue record_;
   Revision last_change_;
   int64_t raised_to_ = 0;
@@ -214,8 +247,8 @@ class Restoration {
 }  // namespace
 
 absl::StatusOr<RestoredStore> RestoreStore(BoltReader& reader, const RestoreOptions& options,
-                                           Engine* engine) {
-  return Restoration(reader, options, engine).Run();
+                                           EngineLoader& loader) {
+  return Restoration(reader, options, loader).Run();
 }
 
 }  // namespace conclave::kv

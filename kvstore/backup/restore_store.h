@@ -5,13 +5,14 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "absl/status/statusor.h"
 #include "kvstore/backup/bolt_reader.h"
-#include "kvstore/engine/engine.h"
+#include "kvstore/engine/engine_loader.h"
 #include "kvstore/proto/rpc.pb.h"
 #include "kvstore/revision_clock.h"
 #include "kvstore/store.h"
@@ -25,6 +26,9 @@ struct RestoreOptions {
   // If set, RevisionAfterRestore replaces `bump_revision`. The snapshot decides
   // `source_knows_slow_clock`.
   std::optional<RestoreClock> clock = {};
+  size_t sort_bytes = 32 << 20;  // the memory for sorting the keys
+  // Gets the part of the work that is done, if it is set.
+  std::function<void(uint64_t done, uint64_t total)> progress = nullptr;
 };
 
 struct RestoredStore {
@@ -40,10 +44,16 @@ struct RestoredStore {
 // The highest revision that a store may begin with: from there on it can count for ever.
 inline constexpr int64_t kRestoredRevisionMax = int64_t{1} << 62;
 
-// `engine` is empty, and good for nothing after an error: DataLoss, which says what is damaged in
-// the file; InvalidArgument if the revision would pass kRestoredRevisionMax; ResourceExhausted if
-// the disk is full. Not durable before the engine's flush.
+// Loads the store, finishes the loader and flushes its engine. After an error the engine is of no
+// use: DataLoss, which says what is corrupt in the file; InvalidArgument if the revision would pass
+// kRestoredRevisionMax; ResourceExhausted if the disk is full.
 absl::StatusOr<RestoredStore> RestoreStore(BoltReader& reader, const RestoreOptions& options,
-                                           Engine* engine);
+                                           EngineLoader& loader);
+// Does the same for an empty engine, and sorts in memory.
+inline absl::StatusOr<RestoredStore> RestoreStore(BoltReader& reader, const RestoreOptions& options,
+                                                  Engine* engine) {
+  BatchLoader loader(engine);
+  return RestoreStore(reader, options, loader);
+}
 
 }  // namespace conclave::kv

@@ -7,6 +7,7 @@
 #include <memory>
 #include <utility>
 
+#include "base/locked_file_system.h"
 #include "base/memory_file_system.h"
 #include "base/random.h"
 #include "base/text.h"
@@ -14,7 +15,7 @@
 #include "kvstore/backup/etcd_buckets.h"
 #include "kvstore/backup/snapshot_status.h"
 #include "kvstore/deep_field.h"
-#include "kvstore/engine/memory_engine.h"
+#include "kvstore/engine/leveldb_loader.h"
 #include "kvstore/errors.h"
 #include "kvstore/test_store.h"
 
@@ -51,23 +52,32 @@ class Restored {
     const std::unique_ptr<File> file = *fs_.Open("/image", OpenMode::kReadOnly);
     absl::StatusOr<BoltReader> reader = BoltReader::Open(file.get(), image.size());
     EXPECT_TRUE(reader.ok()) << reader.status();
+    // Some values go to value files, and the keys are sorted in several runs.
+    LevelDbOptions options = StoreEngineOptions();
+    options.values.bytes_min = 30;
+    options.drained = true;
     result_ = RestoreStore(*reader,
                            {.members = OneMember(),
                             .position = {.index = 1, .term = 1, .configuration = "voters"},
-                            .bump_revision = bump},
-                           &engine_);
+                            .bump_revision = bump,
+                            .sort_bytes = 2000},
+                           **NewLevelDbLoader(&fs_, "/db", options));
     if (!result_.ok()) return;
-    auto opened = Store::Open(&engine_, {}, {});
+    disk_.CrashAndLose();
+    engine_ = *OpenLevelDbEngine(&fs_, "/db", options);
+    auto opened = Store::Open(engine_.get(), {}, {});
     EXPECT_TRUE(opened.ok()) << opened.status();
     store_ = *std::move(opened);
   }
   const absl::StatusOr<RestoredStore>& result() const { return result_; }
   Store* operator->() { return store_.get(); }
   Store& operator*() { return *store_; }
+  const Engine& engine() const { return *engine_; }
 
  private:
-  MemoryFileSystem fs_;
-  MemoryEngine engine_;
+  MemoryFileSystem disk_;
+  LockedFileSystem fs_{&disk_};
+  std::unique_ptr<Engine> engine_;
   absl::StatusOr<RestoredStore> result_;
   std::unique_ptr<Store> store_;
 };
@@ -138,6 +148,39 @@ TEST(RestoreStoreTest, KeepsKeysWithTheirHistory) {
     CompactAll(*restored);
     ExpectSame(*restored, *store);
     EXPECT_EQ(restored->KeptBytes(), store->KeptBytes());
+  }
+}
+
+TEST(RestoreStoreTest, HasTheRowsThatCommandsWouldHaveWritten) {
+  Random random(1);
+  TestStore store;
+  ASSERT_TRUE(store.Grant(7).ok());
+  ChangeAtRandom(store, random, 400);
+  for (int i = 0; i < 1000; ++i) {
+    ASSERT_TRUE(store.Put(fmt::format("many{}{}", '\0', random.Next()), "value").ok());
+  }
+  Restored restored(ImageOf(store));
+  const auto rows_of = [](const Engine& engine) {
+    std::vector<std::pair<std::string, std::string>> rows;
+    const std::unique_ptr<Iterator> it = engine.NewIterator();
+    for (it->Seek(""); it->Valid(); it->Next()) {
+      const bool is_same = it->key().find_first_of("ahpr") == 0 || it->key() == kKeptBytesKey;
+      if (is_same) rows.emplace_back(it->key(), it->value());
+    }
+    return rows;
+  };
+  EXPECT_TRUE(rows_of(restored.engine()) == rows_of(store.engine()));
+
+  // A count uses the totals of the buckets.
+  for (const char digit : {'1', '5', '9'}) {
+    etcdserverpb::RangeRequest request;
+    request.set_key("k");
+    request.set_range_end(fmt::format("many{}{}", '\0', digit));
+    request.set_count_only(true);
+    etcdserverpb::RangeResponse found;
+    etcdserverpb::RangeResponse wanted;
+    ASSERT_TRUE(restored->Range(request, &found).ok() && store->Range(request, &wanted).ok());
+    EXPECT_EQ(found.count(), wanted.count());
   }
 }
 

@@ -1,6 +1,7 @@
 #include "kvstore/backup/store_builder.h"
 
 #include <algorithm>
+#include <array>
 #include <optional>
 #include <string>
 #include <utility>
@@ -29,6 +30,27 @@ constexpr size_t kCacheBytes = 16 << 20;
 
 }  // namespace
 
+RecordView RecordOf(Revision revision, const mvccpb::KeyValue& record) {
+  return {.create_revision = record.create_revision(),
+          .mod = revision,
+          .version = record.version(),
+          .lease = record.lease(),
+          .value = record.value()};
+}
+
+void BuiltSum::AddChange(const EventView& change) {
+  Add(static_cast<uint64_t>(change.record.mod.main), change.key);
+  Add(static_cast<uint64_t>(change.record.version), change.record.value);
+}
+
+void BuiltSum::Add(uint64_t number, std::string_view bytes) {
+  std::array<char, 24> numbers{};
+  StoreFixed64(numbers.data(), value_);
+  StoreFixed64(numbers.data() + 8, number);
+  StoreFixed64(numbers.data() + 16, Hash64(bytes));
+  value_ = Hash64({numbers.data(), numbers.size()});
+}
+
 StoreBuilder::StoreBuilder(Engine* engine, LogPosition position)
     : engine_(engine), position_(std::move(position)), keys_(engine, kCacheBytes), lessor_(engine) {
   keys_.drain.SetWantsEvents(false);
@@ -36,7 +58,7 @@ StoreBuilder::StoreBuilder(Engine* engine, LogPosition position)
 
 void StoreBuilder::SetCompaction(const BackupCompaction& compaction) {
   CHECK(compaction.removed <= compaction.revision);
-  compaction_ = compaction;
+  compacted_ = compaction.revision;
   Reach(compaction.revision);
   if (compaction.removed < 0) return;
   keys_.compaction.finished = compaction.removed;
@@ -45,7 +67,7 @@ void StoreBuilder::SetCompaction(const BackupCompaction& compaction) {
 }
 
 void StoreBuilder::AddLease(int64_t id, int64_t ttl_seconds) {
-  Sum(static_cast<uint64_t>(id), {});
+  sum_.AddLease(id);
   const absl::Status granted = lessor_.Grant(id, std::min(ttl_seconds, kMaxLeaseTtlSeconds),
                                              position_.index, keys_.drain.batch());
   CHECK(granted.ok());
@@ -53,62 +75,33 @@ void StoreBuilder::AddLease(int64_t id, int64_t ttl_seconds) {
 
 void StoreBuilder::AddAuth(const AuthBackup& auth) {
   auth_.Restore(auth, keys_.drain.batch());
-  Sum(auth.revision, auth.enabled ? "1" : "0");
+  sum_.AddAuth(auth);
+}
+
+absl::Status StoreBuilder::AddLoaded(const LoadedHistory& history) {
+  Reach(history.revision);
+  keys_.kept_bytes = history.kept_bytes;
+  sum_ = history.sum;
+  return keys_.totals.Load(*engine_);
 }
 
 void StoreBuilder::Put(Revision revision, const mvccpb::KeyValue& record) {
-  const ReplacedRecord replaced = Find(record.key());
-  EventView change;
-  change.key = record.key();
-  change.record = {.create_revision = record.create_revision(),
-                   .mod = revision,
-                   .version = record.version(),
-                   .lease = record.lease(),
-                   .value = record.value()};
-  Change(change, replaced);
+  if (keys_.drain.batch().size_bytes() >= kBatchBytes) WriteOut();
+  const std::string_view key = record.key();
+  const std::optional<std::string_view> stored = keys_.latest.Get(key, Values::kMayOmit);
+  const auto replaced = stored ? ReplacedRecord(key, ReadRecord(*stored, key)) : ReplacedRecord();
+  const EventView change{.key = key,
+                         .record = RecordOf(revision, record),
+                         .previous = replaced.mod,
+                         .previous_value_bytes = replaced.value_bytes};
+  Reach(revision.main);
+  sum_.AddChange(change);
+  WriteChange(change, replaced, keys_);
   // A lease may be gone that an old record had.
   WriteBatch& batch = keys_.drain.batch();
   if (replaced.lease == record.lease()) return;
-  if (replaced.lease != 0) lessor_.Detach(replaced.lease, record.key(), batch);
-  if (lessor_.Exists(record.lease())) lessor_.Attach(record.lease(), record.key(), batch);
-}
-
-void StoreBuilder::Delete(Revision revision, std::string_view key) {
-  const ReplacedRecord replaced = Find(key);
-  // What was deleted may have been compacted, and the delete be there for who watches from the
-  // compacted revision on. Any other one without a key is of no use.
-  const bool is_kept =
-      revision.main >= compaction_.removed && revision.main <= compaction_.revision;
-  if (!replaced.exists() && !is_kept) return Reach(revision.main);
-  EventView change;
-  change.is_delete = true;
-  change.key = key;
-  change.record.mod = revision;
-  Change(change, replaced);
-  if (replaced.lease != 0) lessor_.Detach(replaced.lease, key, keys_.drain.batch());
-}
-
-ReplacedRecord StoreBuilder::Find(std::string_view key) {
-  if (keys_.drain.batch().size_bytes() >= kBatchBytes) WriteOut();
-  const std::optional<std::string_view> stored = keys_.latest.Get(key, Values::kMayOmit);
-  return stored ? ReplacedRecord(key, ReadRecord(*stored, key)) : ReplacedRecord();
-}
-
-void StoreBuilder::Change(EventView change, const ReplacedRecord& replaced) {
-  Reach(change.record.mod.main);
-  Sum(static_cast<uint64_t>(change.record.mod.main), change.key);
-  Sum(static_cast<uint64_t>(change.record.version), change.record.value);
-  change.previous = replaced.mod;
-  change.previous_value_bytes = replaced.value_bytes;
-  WriteChange(change, replaced, keys_);
-}
-
-void StoreBuilder::Sum(uint64_t number, std::string_view bytes) {
-  std::string numbers;
-  PutFixed64(numbers, sum_);
-  PutFixed64(numbers, number);
-  PutFixed64(numbers, Hash64(bytes));
-  sum_ = Hash64(numbers);
+  if (replaced.lease != 0) lessor_.Detach(replaced.lease, key, batch);
+  if (lessor_.Exists(record.lease())) lessor_.Attach(record.lease(), key, batch);
 }
 
 void StoreBuilder::WriteOut() {
@@ -139,16 +132,16 @@ absl::StatusOr<bool> StoreBuilder::EnableTree(int64_t bump) {
                       return true;
                     });
   for (const int64_t lease : ended) lessor_.Expire(lease, keys_.drain.batch());
-  Sum(0, kFormatWithTree);
+  sum_.Add(0, kFormatWithTree);
   has_tree_ = true;
   return true;
 }
 
 void StoreBuilder::Finish(const std::vector<etcdserverpb::Member>& members, int64_t bump) {
   keys_.revision += bump;
-  const int64_t compacted = bump > 0 ? keys_.revision : compaction_.revision;
+  const int64_t compacted = bump > 0 ? keys_.revision : compacted_;
   if (compacted > 0) CHECK(Compact(&keys_, compacted).ok());
-  Sum(static_cast<uint64_t>(keys_.revision), {});
+  sum_.Add(static_cast<uint64_t>(keys_.revision), {});
   WriteBatch& batch = keys_.drain.batch();
   SaveProgress(&keys_);
   class Members list;
@@ -157,8 +150,9 @@ void StoreBuilder::Finish(const std::vector<etcdserverpb::Member>& members, int6
   const std::string_view format = auth_.revision() > 1 ? kFormatWithUsers : kFormat;
   batch.Put(kFormatKey, has_tree_ ? kFormatWithTree : format);
   batch.Put(kConfigurationKey, position_.configuration);
-  batch.Put(kStateKey,
-            EncodeState({.position = position_, .revision = keys_.revision, .chain = sum_}));
+  batch.Put(
+      kStateKey,
+      EncodeState({.position = position_, .revision = keys_.revision, .chain = sum_.value()}));
   WriteOut();
 }
 

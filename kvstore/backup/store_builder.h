@@ -1,6 +1,6 @@
-// Builds a whole store in an empty engine out of what a backup says, change by change, in the
-// layout and by the code that commands use. What comes of it depends on the changes alone: all
-// members that take over the same backup have the same state. Blocks; one lane.
+// Builds a whole store out of a backup, with the code that commands use. The keys are either in the
+// engine already (history_loader.h), or are put one by one. The result depends on the backup alone,
+// so all members that restore it have the same state. Blocks. One thread.
 #pragma once
 
 #include <algorithm>
@@ -27,6 +27,30 @@ struct BackupCompaction {
       -1;  // to this revision it is carried out: as far as `revision`, or an earlier one
 };
 
+// Returns a record of a backup as the store has it. It points into `record`.
+RecordView RecordOf(Revision revision, const mvccpb::KeyValue& record);
+
+// The rolling state hash (chain.h) that a built store begins with. Members that have restored
+// different backups therefore notice it.
+class BuiltSum {
+ public:
+  void AddLease(int64_t id) { Add(static_cast<uint64_t>(id), {}); }
+  void AddAuth(const AuthBackup& auth) { Add(auth.revision, auth.enabled ? "1" : "0"); }
+  void AddChange(const EventView& change);
+  void Add(uint64_t number, std::string_view bytes);
+  uint64_t value() const { return value_; }
+
+ private:
+  uint64_t value_ = 0;
+};
+
+// The result of LoadHistory.
+struct LoadedHistory {
+  int64_t revision = 0;  // of the last change
+  uint64_t kept_bytes = 0;
+  BuiltSum sum = {};  // with the leases and the users
+};
+
 class StoreBuilder {
  public:
   // `position` is where the log of the new cluster begins.
@@ -38,9 +62,11 @@ class StoreBuilder {
   void AddLease(int64_t id, int64_t ttl_seconds);
   void AddAuth(const AuthBackup& auth);
 
-  // Changes in the order of their revisions.
+  // Takes over the keys that the engine was loaded with. After the leases and the users. Returns
+  // the error of KeyTotals::Load.
+  absl::Status AddLoaded(const LoadedHistory& history);
+  // Puts a key instead, in the order of the revisions.
   void Put(Revision revision, const mvccpb::KeyValue& record);
-  void Delete(Revision revision, std::string_view key);
   // The store had this revision, whatever changes are left of it.
   void Reach(int64_t revision) { keys_.revision = std::max(keys_.revision, revision); }
 
@@ -61,11 +87,6 @@ class StoreBuilder {
   int64_t keys() const { return keys_.totals.keys(); }
 
  private:
-  // Into the sum that members compare (chain.h): if one has taken over another backup, it shows.
-  void Sum(uint64_t number, std::string_view bytes);
-  // `change` has its key and what it makes of it; the rest is found out here.
-  void Change(EventView change, const ReplacedRecord& replaced);
-  ReplacedRecord Find(std::string_view key);
   void WriteOut();
 
   Engine* const engine_;
@@ -73,9 +94,9 @@ class StoreBuilder {
   KeySpace keys_;
   Lessor lessor_;
   AuthStore auth_;
-  BackupCompaction compaction_;
+  int64_t compacted_ = -1;
   bool has_tree_ = false;
-  uint64_t sum_ = 0;
+  BuiltSum sum_;
 };
 
 }  // namespace conclave::kv

@@ -71,16 +71,16 @@ std::string IdKey(char prefix, int64_t id) {
   return key;
 }
 
-std::string AttachmentKey(int64_t id, std::string_view key) {
-  return IdKey(kAttachmentPrefix, id).append(key);
-}
-
 // Stops at kLatestExpiry: the largest TTL is as long as the time line itself.
 Instant Later(Instant from, Duration by) {
   return by < kLatestExpiry - from ? from + by : kLatestExpiry;
 }
 
 }  // namespace
+
+std::string AttachmentKey(int64_t id, std::string_view key) {
+  return IdKey(kAttachmentPrefix, id).append(key);
+}
 
 std::string LeaseKey(int64_t id) { return IdKey(kLeasePrefix, id); }
 

@@ -46,6 +46,7 @@ struct StoredLease {
   int64_t checkpoint_seconds = 0;  // 0: there is none
 };
 std::string LeaseKey(int64_t id);
+std::string AttachmentKey(int64_t id, std::string_view key);
 // Fatal if it is none.
 StoredLease ReadLease(std::string_view key, std::string_view value);
 

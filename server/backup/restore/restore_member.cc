@@ -21,21 +21,24 @@ namespace {
 
 constexpr raft::LogIndex kFirstIndex{1};
 constexpr raft::Term kFirstTerm{1};
+// Larger than a running member's, because no WAL waits for this disk.
+constexpr size_t kWriteBackBytes = 1 << 20;
+// A smaller file is verified in a moment, before any directory is created.
+constexpr uint64_t kVerifiedConcurrentlyFrom = 64 << 20;
 
 // An engine that gives up when the disk is full, and takes its place only once it is whole.
 absl::StatusOr<kv::RestoredStore> FillEngine(FileSystem& fs, const DataDir& data_dir,
                                              kv::BoltReader& snapshot,
                                              const kv::RestoreOptions& options) {
-  const std::unique_ptr<kv::EngineHome> home =
-      kv::NewLevelDbHome(&fs, data_dir.db(), kv::StoreEngineOptions());
+  kv::LevelDbOptions engine = kv::StoreEngineOptions();
+  engine.write_back_bytes = kWriteBackBytes;
+  const std::unique_ptr<kv::EngineHome> home = kv::NewLevelDbHome(&fs, data_dir.db(), engine);
   if (auto empty = home->Open(); !empty.ok()) return empty.status();
-  absl::StatusOr<std::unique_ptr<kv::Engine>> engine = home->StartIncoming();
-  if (!engine.ok()) return engine.status();
-  absl::StatusOr<kv::RestoredStore> restored = kv::RestoreStore(snapshot, options, engine->get());
+  absl::StatusOr<std::unique_ptr<kv::EngineLoader>> loader = home->StartLoading();
+  if (!loader.ok()) return loader.status();
+  absl::StatusOr<kv::RestoredStore> restored = kv::RestoreStore(snapshot, options, **loader);
   if (!restored.ok()) return restored;
-  (*engine)->Flush();
-  if (absl::Status status = (*engine)->CheckSpace(); !status.ok()) return status;
-  engine->reset();
+  loader->reset();
   if (absl::Status status = home->Adopt(); !status.ok()) return status;
   if (absl::Status status = home->RemoveOld(); !status.ok()) return status;
   return restored;
@@ -61,6 +64,7 @@ absl::StatusOr<kv::RestoredStore> Fill(FileSystem& fs, const DataDir& data_dir,
                       .configuration = raft::EncodeConfiguration(InitialConfiguration(identity))};
   options.bump_revision = request.bump_revision;
   options.clock = request.clock;
+  options.progress = request.progress;
   absl::StatusOr<kv::RestoredStore> restored = FillEngine(fs, data_dir, snapshot, options);
   if (!restored.ok()) return restored;
   if (absl::Status status = MakeLog(fs, data_dir); !status.ok()) return status;
@@ -80,8 +84,9 @@ std::string NearestDirectory(FileSystem& fs, std::string path) {
 
 absl::StatusOr<kv::RestoredStore> RestoreMember(FileSystem& fs, const ServerConfig& config,
                                                 const RestoreRequest& request) {
-  absl::StatusOr<SnapshotImage> image = OpenSnapshotImage(fs, request.snapshot, request.digest,
-                                                          NearestDirectory(fs, config.data_dir));
+  absl::StatusOr<SnapshotImage> image =
+      OpenSnapshotImage(fs, request.snapshot, request.digest, NearestDirectory(fs, config.data_dir),
+                        kVerifiedConcurrentlyFrom);
   if (!image.ok()) return image.status();
   // Members that start from different states must not form a cluster.
   std::string origin = request.clock ? fmt::format("{}@{}", image->digest, request.clock->now_ms)
@@ -92,6 +97,9 @@ absl::StatusOr<kv::RestoredStore> RestoreMember(FileSystem& fs, const ServerConf
                        : DataDir::StartRestore(fs, config, origin);
   if (!data_dir.ok()) return data_dir.status();
   absl::StatusOr<kv::RestoredStore> restored = Fill(fs, **data_dir, image->reader, request);
+  if (image->verifying.valid()) {
+    if (absl::Status status = image->verifying.get(); !status.ok()) restored = std::move(status);
+  }
   if (!restored.ok()) {
     (*data_dir)->Abandon().IgnoreError();  // the next call does it
     return WithSpaceNeeded(restored.status(), image->reader.size_bytes());

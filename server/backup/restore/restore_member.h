@@ -6,6 +6,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 
@@ -24,6 +25,8 @@ struct RestoreRequest {
   int64_t bump_revision = 0;  // with it, all revisions of the snapshot count as compacted
   std::optional<Identity> identity = {};  // of the new member, instead of the one the flags give
   std::optional<kv::RestoreClock> clock = {};  // as in RestoreOptions; the same for all members
+  // Called on the calling thread, with units of work that never decrease. May be empty.
+  std::function<void(uint64_t done, uint64_t total)> progress = {};
 };
 
 // `config` is completed; what counts of it are the names of member, cluster and directories. Errors

@@ -48,6 +48,13 @@ std::string HexOf(std::string_view bytes) {
   return text;
 }
 
+absl::Status Verify(File& file, const std::string& name, uint64_t bytes, std::string_view stored) {
+  const absl::StatusOr<std::string> digest = DigestOf(file, bytes);
+  if (!digest.ok() || *digest == stored) return digest.status();
+  return absl::DataLossError(fmt::format("{} is corrupt: expected sha256 {}, got {}", name,
+                                         HexOf(stored), HexOf(*digest)));
+}
+
 // Checks a file of `size` bytes that does not end with a digest.
 absl::Status CheckWithoutDigest(const std::string& name, uint64_t size,
                                 const absl::StatusOr<kv::BoltReader>& reader, DigestCheck check) {
@@ -76,7 +83,8 @@ absl::Status CheckWithoutDigest(const std::string& name, uint64_t size,
 
 absl::StatusOr<SnapshotImage> OpenSnapshotImage(FileSystem& fs, const std::string& path,
                                                 DigestCheck check,
-                                                const std::string& temporary_directory) {
+                                                const std::string& temporary_directory,
+                                                uint64_t concurrent_bytes_min) {
   absl::StatusOr<std::unique_ptr<File>> file = OpenSnapshotInput(fs, path, temporary_directory);
   if (!file.ok()) return file.status();
   const absl::StatusOr<uint64_t> size = (*file)->Size();
@@ -88,22 +96,22 @@ absl::StatusOr<SnapshotImage> OpenSnapshotImage(FileSystem& fs, const std::strin
   if (!has_digest && check != DigestCheck::kLeftOut) {
     if (absl::Status s = CheckWithoutDigest(name, *size, reader, check); !s.ok()) return s;
   }
-  absl::StatusOr<std::string> digest = DigestOf(**file, bytes);
-  if (!digest.ok()) return digest.status();
   const bool verify = has_digest && check != DigestCheck::kLeftOut;
-  if (verify) {
-    const absl::StatusOr<std::string> stored = (*file)->ReadAt(bytes, kSnapshotDigestBytes);
-    if (!stored.ok()) return stored.status();
-    if (*stored != *digest) {
-      return absl::DataLossError(fmt::format("{} is corrupt: expected sha256 {}, got {}", name,
-                                             HexOf(*stored), HexOf(*digest)));
-    }
+  absl::StatusOr<std::string> digest =
+      verify ? (*file)->ReadAt(bytes, kSnapshotDigestBytes) : DigestOf(**file, bytes);
+  if (!digest.ok()) return digest.status();
+  std::future<absl::Status> verifying;
+  if (verify && reader.ok() && bytes >= concurrent_bytes_min) {
+    verifying = std::async(std::launch::async, Verify, std::ref(**file), name, bytes, *digest);
+  } else if (verify) {
+    if (absl::Status status = Verify(**file, name, bytes, *digest); !status.ok()) return status;
   }
   if (!reader.ok()) return reader.status();
   return SnapshotImage{.file = *std::move(file),
                        .reader = *std::move(reader),
                        .digest = *std::move(digest),
-                       .verified = verify};
+                       .verified = verify,
+                       .verifying = std::move(verifying)};
 }
 
 }  // namespace conclave::server

@@ -3,6 +3,8 @@
 // directory of etcd has no digest. Blocks.
 #pragma once
 
+#include <cstdint>
+#include <future>
 #include <memory>
 #include <string>
 
@@ -23,12 +25,17 @@ struct SnapshotImage {
   kv::BoltReader reader;  // reads `file`
   std::string digest;     // SHA-256 of the database as it was read
   bool verified = false;  // the file ends with the same digest
+  // If valid, another thread is still verifying the file, and `digest` is the one at its end.
+  // Commit nothing that was read from the file until this is OK.
+  std::future<absl::Status> verifying = {};
 };
 
 // Opens `path` as OpenSnapshotInput does, and fails with its errors or those of BoltReader::Open.
-// Fails with DataLoss, in the words of etcdutl, if the digest is missing or differs.
+// Fails with DataLoss, in the words of etcdutl, if the digest is missing or differs. A file of at
+// least `concurrent_bytes_min` is verified while the caller reads it, see `verifying`.
 absl::StatusOr<SnapshotImage> OpenSnapshotImage(FileSystem& fs, const std::string& path,
                                                 DigestCheck check,
-                                                const std::string& temporary_directory);
+                                                const std::string& temporary_directory,
+                                                uint64_t concurrent_bytes_min = UINT64_MAX);
 
 }  // namespace conclave::server
