@@ -12,6 +12,9 @@ namespace conclave::server {
 
 namespace {
 
+constexpr PeerMethod kSnapshotMethods[] = {PeerMethod::kSnapshotChunk,
+                                           PeerMethod::kEncodedSnapshotChunk};
+
 // Returns a random first ID, so that this run does not reuse the IDs of an earlier one.
 uint64_t FirstId(uint64_t seed, std::string_view kind) {
   if (SEEDED_BUG(kRequestIdReused) && kind == "request") return 1;
@@ -90,17 +93,20 @@ Replica::Replica(const ReplicaOptions& options, const Parts& parts, raft::Recove
                  .health = &health_,
                  .warn = std::bind_front(&ReplicaOwner::OnWarning, parts.owner)}) {
   parts.peers->SetLinkObserver(std::bind_front(&Replica::OnLinks, this));
-  parts.peers->SetHandler(PeerMethod::kSnapshotChunk,
-                          [this](std::string_view request, PeerCalls::Answer answer) {
-                            if (parts_.owner->IsQuarantined()) {
-                              return answer(absl::UnavailableError("this member is quarantined"));
-                            }
-                            snapshot_source_.Answer(request, std::move(answer));
-                          });
+  for (const PeerMethod method : kSnapshotMethods) {
+    parts.peers->SetHandler(method,
+                            [this, method](std::string_view request, PeerCalls::Answer answer) {
+                              if (parts_.owner->IsQuarantined()) {
+                                return answer(absl::UnavailableError("this member is quarantined"));
+                              }
+                              snapshot_source_.Answer(request, std::move(answer),
+                                                      method == PeerMethod::kEncodedSnapshotChunk);
+                            });
+  }
 }
 
 Replica::~Replica() {
-  parts_.peers->SetHandler(PeerMethod::kSnapshotChunk, nullptr);
+  for (const PeerMethod method : kSnapshotMethods) parts_.peers->SetHandler(method, nullptr);
   parts_.peers->SetLinkObserver(nullptr);
 }
 
@@ -192,6 +198,10 @@ std::vector<raft::Proposal> Replica::TakeProposals(raft::Term term, bool leading
 
 void Replica::OnAppend(const raft::AppendTask& task) {
   backlog_.OnAppend(task);
+  if (!task.entries.empty()) {
+    snapshot_source_.pace().OnAppended(task.entries.front().index, task.entries.back().index,
+                                       parts_.main->Now());
+  }
   parts_.owner->OnAppend(task);
 }
 

@@ -87,6 +87,7 @@ void SnapshotFetcher::Begin(const raft::SnapshotWanted& wanted) {
   heard_at_ = lane_->Now();
   stats_.bytes_now = stats_.bytes_total = 0;
   incoming_ = machine_->ReceiveSnapshot();
+  encoding_ = incoming_->encoding();
   background_->Post([incoming = incoming_] { incoming->Start(); });
   if (!without_space_) {
     observer_.log(fmt::format("fetching a snapshot from member {}, as of entry {} or later",
@@ -102,9 +103,11 @@ void SnapshotFetcher::Ask() {
   SnapshotChunkRequest request{.member = options_.member,
                                .session = session_,
                                .at_least = at_least_,
-                               .after_key = last_key_};
-  peers_->CallPeer(source_, PeerMethod::kSnapshotChunk, EncodeSnapshotChunkRequest(request),
-                   options_.call_timeout,
+                               .after_key = last_key_,
+                               .encoding = encoding_};
+  const PeerMethod method =
+      encoding_ == 0 ? PeerMethod::kSnapshotChunk : PeerMethod::kEncodedSnapshotChunk;
+  peers_->CallPeer(source_, method, EncodeSnapshotChunkRequest(request), options_.call_timeout,
                    [this, alive = alive_, attempt = attempt_](absl::StatusOr<std::string> answer) {
                      if (*alive && attempt == attempt_) OnAnswer(std::move(answer));
                    });
@@ -131,6 +134,8 @@ void SnapshotFetcher::OnAnswer(absl::StatusOr<std::string> answer) {
 }
 
 void SnapshotFetcher::OnCallFailed(const absl::Status& why) {
+  // An earlier release knows only the plain form. A session keeps the form that it began with.
+  if (absl::IsUnimplemented(why) && std::exchange(encoding_, 0) != 0) return Ask();
   ++stats_.retries;
   if (absl::IsNotFound(why)) {
     SIM_REACHED("snapshot.fetch.session_gone");

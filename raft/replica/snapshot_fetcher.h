@@ -115,6 +115,7 @@ class SnapshotFetcher {
   Opened opened_;  // while installing
   raft::NodeId source_;
   uint64_t session_;
+  uint64_t encoding_ = 0;  // requested
   raft::LogIndex at_least_;
   std::optional<raft::LogStart> start_;  // once the source has said it
   std::string last_key_;                 // written

@@ -16,8 +16,7 @@ namespace conclave::server {
 namespace {
 
 constexpr Duration kBetweenTicks = Seconds(1);
-constexpr uint64_t kNanoseconds = 1'000'000'000;  // of a second
-constexpr size_t kMarksMax = 256;                 // in held_back_bytes_max, evenly
+constexpr size_t kMarksMax = 256;  // in held_back_bytes_max, evenly
 
 // While a voter fetches a snapshot, a read replica gets one chunk per pause. That keeps its session
 // alive and leaves the bandwidth to the voter.
@@ -57,8 +56,9 @@ SnapshotSource::~SnapshotSource() {
 
 // ---- Questions. ----
 
-void SnapshotSource::Answer(std::string_view request, PeerCalls::Answer answer) {
-  const absl::StatusOr<SnapshotChunkRequest> asked = DecodeSnapshotChunkRequest(request);
+void SnapshotSource::Answer(std::string_view request, PeerCalls::Answer answer, bool has_encoding) {
+  const absl::StatusOr<SnapshotChunkRequest> asked =
+      has_encoding ? DecodeEncodedChunkRequest(request) : DecodeSnapshotChunkRequest(request);
   if (!asked.ok()) return answer(asked.status());
   const absl::StatusOr<Session*> found = FindOrBegin(*asked);
   if (!found.ok()) return answer(found.status());
@@ -111,6 +111,7 @@ absl::StatusOr<SnapshotSource::Session*> SnapshotSource::FindOrBegin(
   session.begun = lane_->Now();
   session.bytes_held_from = applied_bytes_;
   session.view = machine_->ReadSnapshot();
+  session.view->SetEncoding(request.encoding);
   session.total_bytes = session.view->SizeBytes();
   observer_.log(fmt::format("member {} is fetching a snapshot as of entry {}, about {} bytes",
                             HexId(request.member), session.start.index.value(),
@@ -138,10 +139,9 @@ absl::StatusOr<raft::LogStart> SnapshotSource::Position() const {
 // ---- Reading, in the background. ----
 
 Instant SnapshotSource::ReserveRate() {
-  const Instant at = std::max(rate_free_at_, lane_->Now());
-  const uint64_t nanoseconds = options_.chunk_bytes * kNanoseconds / options_.bytes_per_second;
-  rate_free_at_ = at + Duration(static_cast<int64_t>(nanoseconds));
-  return at;
+  const Instant now = lane_->Now();
+  return std::max(pace_.Reserve(options_.chunk_bytes, now),
+                  limit_.Reserve(options_.chunk_bytes, options_.bytes_per_second, now));
 }
 
 void SnapshotSource::ChooseChunkSize(Session& session, bool hurries) const {
@@ -179,7 +179,7 @@ void SnapshotSource::StartRead(raft::NodeId member, uint64_t id) {
                      after_key = session->question->after_key,
                      bytes = session->chunk_bytes]() mutable {
     absl::StatusOr<std::string> chunk = view->Read(after_key, bytes);
-    view = nullptr;  // here, not with the answer on the raft lane
+    const bool is_read = chunk.ok();
     lane->Post([this, alive, member, id, after_key, chunk = std::move(chunk)]() mutable {
       if (!*alive || Find(member, id) == nullptr) return;
       if (chunk.ok()) return OnRead(member, id, after_key, *std::move(chunk));
@@ -187,6 +187,8 @@ void SnapshotSource::StartRead(raft::NodeId member, uint64_t id) {
       End(sessions_.find(member), MessageOf(chunk.status()));
       TellHeld();
     });
+    if (is_read) view->ReadAhead(bytes);
+    view = nullptr;  // here, because closing it may block
   });
 }
 
@@ -227,6 +229,7 @@ bool SnapshotSource::HoldsBackTooMuch(const Session& session) const {
 }
 
 void SnapshotSource::OnApplied(raft::LogIndex last, size_t bytes) {
+  pace_.OnApplied(last, lane_->Now());
   applied_bytes_ += bytes;
   const uint64_t marked = marks_.empty() ? 0 : marks_.back().bytes;
   if (!sessions_.empty() && applied_bytes_ - marked >= options_.held_back_bytes_max / kMarksMax) {

@@ -20,6 +20,7 @@
 #include "raft/core/core.h"
 #include "raft/replica/snapshot_wire.h"
 #include "raft/replica/state_machine.h"
+#include "raft/replica/transfer_pace.h"
 #include "raft/transport/peer_calls.h"
 
 namespace conclave::server {
@@ -29,9 +30,9 @@ struct SnapshotSourceOptions {
   // One chunk travels per round trip, which a distant member's log would outgrow. So the chunks of
   // a session that hurries double up to this size, while each arrives quickly.
   size_t hurried_chunk_bytes_max = 0;
-  // To all members together, but for a session that holds back more than half of what it may: it
-  // would rather be over in time than be no burden.
-  uint64_t bytes_per_second = 64 << 20;
+  // A limit for all members together, besides TransferPace; 0 is none. Neither applies to a session
+  // that holds back more than half of what it may, because it would not finish in time.
+  uint64_t bytes_per_second = 0;
   size_t sessions_max = 4;           // that read; one for each member, beyond it a member waits
   Duration idle_max = Seconds(60);   // since the last question, or progress after the last one
   Duration age_max = Seconds(3600);  // grows with the snapshot's size (transfer_limits.h)
@@ -72,10 +73,10 @@ class SnapshotSource {
   SnapshotSource(const SnapshotSource&) = delete;
   SnapshotSource& operator=(const SnapshotSource&) = delete;
 
-  // A question of kind kSnapshotChunk. A session answers one at a time, the latest. Errors:
+  // A request for a chunk (snapshot_wire.h). A session answers one at a time, the latest. Errors:
   // NotFound if the session is over, so that the asker has to start anew; ResourceExhausted and
   // Unavailable pass: ask again.
-  void Answer(std::string_view request, PeerCalls::Answer answer);
+  void Answer(std::string_view request, PeerCalls::Answer answer, bool has_encoding = false);
 
   // After each apply drain: its last entry and the bytes of all.
   void OnApplied(raft::LogIndex last, size_t bytes);
@@ -86,6 +87,8 @@ class SnapshotSource {
   // The log after it is needed by those that fetch here; nothing if there are none.
   std::optional<raft::LogIndex> held() const;
 
+  // Returns the pace that all snapshots from this member share.
+  TransferPace& pace() { return pace_; }
   const SnapshotSourceStats& stats() const { return stats_; }
 
  private:
@@ -156,7 +159,8 @@ class SnapshotSource {
   Observer observer_;
 
   Sessions sessions_;
-  Instant rate_free_at_;  // what has left until now is paid for then
+  TransferPace pace_;
+  RateLimit limit_;
   uint64_t applied_bytes_ = 0;
   std::deque<Mark> marks_;  // ascending, kMarksMax per held_back_bytes_max; none without a session
   std::optional<raft::LogIndex> told_held_;

@@ -9,6 +9,7 @@ namespace conclave::server {
 
 std::string EncodeSnapshotChunkRequest(const SnapshotChunkRequest& request) {
   std::string out;
+  if (request.encoding != 0) PutVarint(out, request.encoding);
   PutFixed64(out, request.member.value());
   PutFixed64(out, request.session);
   PutVarint(out, request.at_least.value());
@@ -24,6 +25,16 @@ absl::StatusOr<SnapshotChunkRequest> DecodeSnapshotChunkRequest(std::string_view
   request.at_least = raft::LogIndex(reader.Varint());
   request.after_key = reader.Take(reader.remaining());
   if (!reader.finished()) return absl::DataLossError("malformed snapshot chunk request");
+  return request;
+}
+
+absl::StatusOr<SnapshotChunkRequest> DecodeEncodedChunkRequest(std::string_view bytes) {
+  ByteReader reader(bytes);
+  const uint64_t encoding = reader.Varint();
+  if (!reader.ok() || encoding == 0) return absl::DataLossError("malformed snapshot chunk request");
+  absl::StatusOr<SnapshotChunkRequest> request =
+      DecodeSnapshotChunkRequest(reader.Take(reader.remaining()));
+  if (request.ok()) request->encoding = encoding;
   return request;
 }
 

@@ -19,6 +19,8 @@ struct SnapshotChunkRequest {
   uint64_t session = 0;
   raft::LogIndex at_least = {};  // of a new session: an older state is of no use
   std::string after_key = {};    // the chunk of rows after it; empty for the first one
+  // IncomingSnapshot::encoding. A request has one exactly if its method is kEncodedSnapshotChunk.
+  uint64_t encoding = 0;
   friend bool operator==(const SnapshotChunkRequest&, const SnapshotChunkRequest&) = default;
 };
 
@@ -32,6 +34,8 @@ struct SnapshotChunkAnswer {
 // Decode: DataLoss if the bytes are not one.
 std::string EncodeSnapshotChunkRequest(const SnapshotChunkRequest& request);
 absl::StatusOr<SnapshotChunkRequest> DecodeSnapshotChunkRequest(std::string_view bytes);
+// Decodes a request that begins with its encoding.
+absl::StatusOr<SnapshotChunkRequest> DecodeEncodedChunkRequest(std::string_view bytes);
 std::string EncodeSnapshotChunkAnswer(const SnapshotChunkAnswer& answer);
 absl::StatusOr<SnapshotChunkAnswer> DecodeSnapshotChunkAnswer(std::string_view bytes);
 

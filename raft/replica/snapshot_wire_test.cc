@@ -29,6 +29,15 @@ TEST(SnapshotWireTest, RoundTrip) {
   EXPECT_EQ(*DecodeSnapshotChunkAnswer(EncodeSnapshotChunkAnswer(AnAnswer())), AnAnswer());
 }
 
+TEST(SnapshotWireTest, AnEncodingPrecedesTheRequestOfEarlierReleases) {
+  SnapshotChunkRequest request = ARequest();
+  request.encoding = 1024;
+  const std::string plain = EncodeSnapshotChunkRequest(ARequest());
+  EXPECT_EQ(EncodeSnapshotChunkRequest(request), "\x80\x08" + plain);
+  EXPECT_EQ(*DecodeEncodedChunkRequest("\x80\x08" + plain), request);
+  EXPECT_FALSE(DecodeEncodedChunkRequest("\x80").ok());
+}
+
 TEST(SnapshotWireTest, WhatIsCutOffIsRefusedOrShorterInItsLastField) {
   const std::string request = EncodeSnapshotChunkRequest(ARequest());
   for (size_t size = 0; size < request.size(); ++size) {

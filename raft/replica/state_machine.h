@@ -33,13 +33,17 @@ class OutgoingSnapshot {
 
   // Returns the approximate size. Main event loop.
   virtual uint64_t SizeBytes() const = 0;
+  // Takes the receiver's IncomingSnapshot::encoding, before the first Read. Main event loop.
+  virtual void SetEncoding(uint64_t /*encoding*/) {}
   // Returns a chunk of about `bytes_max` bytes: the first one if `after_key` is empty, otherwise
   // the one after that Progress::last_key. Background executor.
   virtual absl::StatusOr<std::string> Read(std::string_view after_key, size_t bytes_max) = 0;
+  // May prepare the chunk after the last one, while that is on its way. Background executor.
+  virtual void ReadAhead(size_t /*bytes_max*/) {}
 };
 
-// A state that this member fetches and stores beside its own. All functions but Activate run on the
-// background executor, and return ResourceExhausted if the disk is full.
+// A state that this member fetches and stores beside its own. Unless noted, its functions run on
+// the background executor, and return ResourceExhausted if the disk is full.
 class IncomingSnapshot {
  public:
   struct Progress {
@@ -49,6 +53,9 @@ class IncomingSnapshot {
 
   virtual ~IncomingSnapshot() = default;
 
+  // Returns a number that permits a shorter form of the chunks, or 0. A sender may ignore it.
+  // Main event loop.
+  virtual uint64_t encoding() const { return 0; }
   // Prepares the storage. Write reports a failure.
   virtual void Start() = 0;
   // Stores the next chunk. Returns DataLoss if it is corrupt, or if it is the last one and the

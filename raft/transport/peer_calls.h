@@ -34,6 +34,7 @@ enum class PeerMethod : uint8_t {
   kHistory = 13,         // nothing, and peerpb.HistoryResponse
   kHealth = 14,          // raft/replica/peer_health.h
   kCommitMarks = 15,     // raft/replica/rollback_guard.h
+  kEncodedSnapshotChunk = 16,  // raft/replica/snapshot_wire.h
 };
 
 struct LinkReport;  // raft/transport/link_monitor.h

@@ -14,8 +14,8 @@ namespace conclave::server {
 namespace {
 
 bool IsNodeMethod(PeerMethod method) {
-  return method == PeerMethod::kSnapshotChunk || method == PeerMethod::kCompareChain ||
-         method == PeerMethod::kDiskReport;
+  return method == PeerMethod::kSnapshotChunk || method == PeerMethod::kEncodedSnapshotChunk ||
+         method == PeerMethod::kCompareChain || method == PeerMethod::kDiskReport;
 }
 
 }  // namespace

@@ -29,8 +29,8 @@ struct ServerConfig {
   std::string wal_dir;   // empty: inside the data directory
   int64_t snapshot_count =
       100'000;  // applied entries between flushes of the engine; as etcd before 3.6
-  int64_t snapshot_catchup_entries = 5'000;  // of the log, kept for members that are behind
-  int64_t snapshot_send_bytes_per_second = 64 << 20;  // to all members, to each client
+  int64_t snapshot_catchup_entries = 5'000;    // of the log, kept for members that are behind
+  int64_t snapshot_send_bytes_per_second = 0;  // to all members, to each client; 0 is no limit
   int64_t heartbeat_interval_ms = 100;
   int64_t election_timeout_ms = 1'000;
   int64_t io_lanes = -1;        // threads for clients' connections; -1: by the cores

@@ -59,10 +59,12 @@ constexpr Flag kFlags[] = {
     {.name = "snapshot-send-bytes-per-second",
      .group = G::kMember,
      .target = &C::snapshot_send_bytes_per_second,
-     .help = "Snapshot bandwidth limit. Followers share it; each client that saves a snapshot has "
-             "its own.",
+     .help =
+         "Snapshot bandwidth limit, 0 or at least 1048576. Followers share it; each client that "
+         "saves a snapshot has its own. Below it, snapshots go as fast as the latency of writes "
+         "allows.",
      .differs = kNotInEtcd,
-     .min = 1 << 20},
+     .min = 0},
     {.name = "heartbeat-interval",
      .group = G::kMember,
      .target = &C::heartbeat_interval_ms,

@@ -114,6 +114,9 @@ absl::Status CheckTimes(const ServerConfig& config) {
     return Error("--election-timeout: expected at most {} ms, not {}", kElectionTimeoutMax,
                  config.election_timeout_ms);
   }
+  if (const int64_t rate = config.snapshot_send_bytes_per_second; rate != 0 && rate < 1 << 20) {
+    return Error("--snapshot-send-bytes-per-second: expected 0 or at least 1048576, not {}", rate);
+  }
   if (config.watch_progress_notify_interval.count() != 0 &&
       config.watch_progress_notify_interval < Milliseconds(100)) {
     return Error("--watch-progress-notify-interval: expected 0 or at least 100ms, not {}",

@@ -123,6 +123,7 @@ class Node : private ReplicaOwner {
 
   // Cluster id, member id and term; the revision is the caller's (the store's own answers have it).
   void FillHeader(etcdserverpb::ResponseHeader* header) const;
+  TransferPace& transfer_pace() { return replica_.snapshot_source().pace(); }
   const raft::Core& core() const { return replica_.core(); }
   const raft::RoleChange& role() const { return role_; }
   bool leading() const { return role_.role == raft::RoleName::kLeader; }

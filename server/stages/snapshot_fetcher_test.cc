@@ -64,6 +64,13 @@ class FakeSource : public PeerCalls {
   std::optional<Instant> ConnectedSince(NodeId) const override { return Instant(); }
   void CallPeer(NodeId peer, PeerMethod method, std::string request, Duration,
                 Answer answer) override {
+    // Like release 0.5.0, it knows only the plain form of chunks.
+    if (method == PeerMethod::kEncodedSnapshotChunk) {
+      ++encoded_requests_;
+      return lane_->Post([answer = std::move(answer)]() mutable {
+        answer(absl::UnimplementedError("no such call"));
+      });
+    }
     CHECK(method == PeerMethod::kSnapshotChunk);
     asked_.push_back(*DecodeSnapshotChunkRequest(request));
     asked_of_ = peer;
@@ -75,6 +82,7 @@ class FakeSource : public PeerCalls {
 
   std::vector<SnapshotChunkRequest> asked_;
   NodeId asked_of_;
+  int encoded_requests_ = 0;
   absl::Status failure_;
   std::function<void(SnapshotChunkAnswer&)> lie_ = [](SnapshotChunkAnswer&) {};
   uint32_t hash_ = 0;
@@ -450,6 +458,13 @@ TEST_F(SnapshotFetcherFullDiskTest, AnAttemptFailsAndIsMadeAgainOnceThereIsRoom)
   Offer(Seconds(40));
   EXPECT_GE(fetched_, 1);
   EXPECT_EQ(fetcher_.stats().failed, 4u);
+}
+
+TEST_F(SnapshotFetcherFullDiskTest, AnEarlierReleaseIsAskedForPointersOnlyOnce) {
+  Offer(Seconds(1));
+  EXPECT_GE(fetched_, 1);
+  EXPECT_EQ(source_.encoded_requests_, 1);
+  EXPECT_EQ(fetcher_.stats().retries, 0u);
 }
 
 TEST_F(SnapshotFetcherFullDiskTest, IsToldOfAgainTheNextTime) {

@@ -24,16 +24,44 @@ class OutgoingEngine : public OutgoingSnapshot {
 
   uint64_t SizeBytes() const override { return engine_->SizeBytes(); }
 
+  // The encoding is the receiver's EngineLoader::pointer_bytes_min.
+  void SetEncoding(uint64_t encoding) override {
+    if (encoding != 0) reader_.SendPointers({&kv::kHistoryPrefix, 1}, encoding);
+  }
+
   absl::StatusOr<std::string> Read(std::string_view after_key, size_t bytes_max) override {
-    kv::CorruptionGuard guard;
-    std::string chunk = reader_.Next(after_key, bytes_max);
-    if (!guard.status().ok()) return guard.status();
+    std::optional<Ahead> ahead = std::exchange(ahead_, std::nullopt);
+    const bool fits = ahead && ahead->after_key == after_key && ahead->bytes_max <= bytes_max;
+    if (!status_.ok()) return status_;
+    if (fits) return std::move(ahead->chunk);
+    std::string chunk = Next(after_key, bytes_max);
+    if (!status_.ok()) return status_;
     return chunk;
   }
 
+  void ReadAhead(size_t bytes_max) override {
+    const std::string after_key = reader_.last_key();
+    ahead_ = Ahead{after_key, bytes_max, Next(after_key, bytes_max)};
+  }
+
  private:
+  struct Ahead {
+    std::string after_key;
+    size_t bytes_max = 0;
+    std::string chunk;
+  };
+
+  std::string Next(std::string_view after_key, size_t bytes_max) {
+    kv::CorruptionGuard guard;
+    std::string chunk = reader_.Next(after_key, bytes_max);
+    status_.Update(guard.status());
+    return chunk;
+  }
+
   const std::shared_ptr<kv::Engine> engine_;  // outlives the reader's view
   kv::SnapshotReader reader_;
+  std::optional<Ahead> ahead_;
+  absl::Status status_;  // final, because the reader's totals include the corrupt rows
 };
 
 // The last write of a healthy store. A later state of the same history has it too, unless it is
@@ -66,11 +94,16 @@ class IncomingEngine : public IncomingSnapshot {
     present_ = *parts.engine;
   }
 
+  uint64_t encoding() const override { return home_->pointer_bytes_min(); }
+
   void Start() override {
     if (present_ != nullptr) last_write_.event = last_write_.ReadIn(*present_->NewView());
     present_ = nullptr;
-    started_ = Take(home_->StartIncoming());
-    if (started_.ok()) writer_ = std::make_unique<kv::SnapshotWriter>(engine_.get());
+    absl::StatusOr<std::unique_ptr<kv::EngineLoader>> loader = home_->StartLoading();
+    started_ = loader.status();
+    if (!started_.ok()) return;
+    loader_ = *std::move(loader);
+    writer_ = std::make_unique<kv::SnapshotWriter>(loader_.get());
   }
 
   absl::StatusOr<Progress> Write(std::string_view chunk, const raft::LogStart& expected) override {
@@ -89,22 +122,21 @@ class IncomingEngine : public IncomingSnapshot {
 
   absl::Status Commit() override {
     if (absl::Status status = home_->Adopt(); !status.ok()) return status;
-    return Take(home_->Open());
+    absl::StatusOr<std::unique_ptr<kv::Engine>> engine = home_->Open();
+    if (engine.ok()) engine_ = *std::move(engine);
+    return engine.status();
   }
 
   void Activate(const raft::LogStart& start) override { installed_(start, std::move(engine_)); }
 
  private:
-  absl::Status Take(absl::StatusOr<std::unique_ptr<kv::Engine>> engine) {
-    if (!engine.ok()) return engine.status();
-    engine_ = *std::move(engine);
-    return absl::OkStatus();
-  }
-
   // Verifies the engine, makes it durable and closes it.
   absl::Status Finish(const raft::LogStart& expected) {
+    const absl::StatusOr<kv::Engine*> loaded = loader_->Finish();
+    if (!loaded.ok()) return loaded.status();
+    kv::Engine& engine = **loaded;
     const absl::StatusOr<kv::LogPosition> position =
-        kv::Store::MarkInstalled(engine_.get(), raft::EncodeConfiguration(expected.configuration));
+        kv::Store::MarkInstalled(&engine, raft::EncodeConfiguration(expected.configuration));
     if (!position.ok()) return position.status();
     const bool matches =
         position->index == expected.index.value() && position->term == expected.term.value();
@@ -112,22 +144,21 @@ class IncomingEngine : public IncomingSnapshot {
       return absl::DataLossError(fmt::format("its applied index is {}, expected {}",
                                              position->index, expected.index.value()));
     }
-    if (absl::Status opens = CheckStore(); !opens.ok()) return opens;
-    if (!SEEDED_BUG(kSnapshotNotFlushed)) engine_->Flush();
+    if (absl::Status opens = CheckStore(engine); !opens.ok()) return opens;
+    if (!SEEDED_BUG(kSnapshotNotFlushed)) engine.Flush();
     // A lack of space shows only now, because earlier writes may have stayed in memory.
-    absl::Status space = engine_->CheckSpace();
+    absl::Status space = engine.CheckSpace();
     if (space.ok()) Close();
     return space;
   }
 
   // Checks that this member can start on the engine, because installing it cannot be undone.
-  absl::Status CheckStore() {
+  absl::Status CheckStore(kv::Engine& engine) {
     kv::StoreOptions options;
     options.record_cache_bytes = 0;
-    const absl::StatusOr<std::unique_ptr<kv::Store>> store =
-        kv::Store::Open(engine_.get(), options, {});
+    const absl::StatusOr<std::unique_ptr<kv::Store>> store = kv::Store::Open(&engine, options, {});
     if (!store.ok()) return store.status();
-    if (last_write_.IsMissingIn(**store, *engine_)) {
+    if (last_write_.IsMissingIn(**store, engine)) {
       contradicted_();
       return absl::DataLossError(
           fmt::format("it lacks this member's write of revision {}", last_write_.revision));
@@ -139,6 +170,7 @@ class IncomingEngine : public IncomingSnapshot {
 
   void Close() {
     writer_ = nullptr;
+    loader_ = nullptr;
     engine_ = nullptr;
   }
 
@@ -148,7 +180,8 @@ class IncomingEngine : public IncomingSnapshot {
   std::shared_ptr<kv::Engine> present_;  // until Start has read its last write
   LastWrite last_write_;
   absl::Status started_;
-  std::unique_ptr<kv::Engine> engine_;
+  std::unique_ptr<kv::Engine> engine_;  // once it is committed
+  std::unique_ptr<kv::EngineLoader> loader_;
   std::unique_ptr<kv::SnapshotWriter> writer_;
 };
 

@@ -44,7 +44,7 @@ class MemberKeeper;
 struct SnapshotOptions {
   size_t served_max = 2;  // at a time
   size_t piece_bytes = 256 << 10;
-  uint64_t bytes_per_second = 64 << 20;  // of each
+  uint64_t bytes_per_second = 0;  // a limit for each, besides TransferPace; 0 is none
   // Grows with the size of the store (raft/replica/transfer_limits.h).
   Duration age_max = Seconds(3600);
 };

@@ -133,11 +133,11 @@ class SnapshotReply : public PacedAnswer {
 
   // Goes on when it is time for the next piece.
   void Rest() {
-    constexpr uint64_t kNanoseconds = 1'000'000'000;
     Executor* const lane = context().node->lane();
-    next_at_ = std::max(next_at_, lane->Now()) +
-               Duration(snapshots().piece_bytes * kNanoseconds / snapshots().bytes_per_second);
-    lane->RunAt(next_at_, [this, still = alive()] {
+    const size_t bytes = snapshots().piece_bytes;
+    const Instant at = std::max(context().node->transfer_pace().Reserve(bytes, lane->Now()),
+                                limit_.Reserve(bytes, snapshots().bytes_per_second, lane->Now()));
+    lane->RunAt(at, [this, still = alive()] {
       if (!*still) return;
       busy_ = false;
       GoOn();
@@ -149,7 +149,7 @@ class SnapshotReply : public PacedAnswer {
   SharedView view_;
   Instant begun_at_{};
   Duration time_max_{};
-  Instant next_at_{};
+  RateLimit limit_;
   bool busy_ = false;  // reads, or rests
 };
 
