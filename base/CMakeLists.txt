@@ -18,6 +18,9 @@ if(NOT PROJECT_IS_TOP_LEVEL)
   return()  # other programs' builds have no tests of ours
 endif()
 
+conclave_library(conclave_progress SOURCES posix_progress_line.cc progress.cc DEPS conclave_base fmt::fmt)
+conclave_test(progress_test SOURCES progress_test.cc DEPS conclave_progress ONE_THREAD)
+
 # Every build checks the commit. It has a library of its own, so that a new commit recompiles one small file.
 set(version_source "${PROJECT_BINARY_DIR}/generated/base/version.cc")
 add_custom_target(conclave_version_source

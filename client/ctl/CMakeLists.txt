@@ -15,7 +15,7 @@ conclave_library(conclave_ctl_common
     choose_command.cc context_file.cc direct_socket.cc go_text.cc key_requests.cc options.cc snapshot_file.cc terminal_text.cc
     typed_lines.cc use_context.cc errors/error_text.cc errors/server_probe.cc help/typos.cc print/fields_printer.cc print/json_printer.cc
     print/other_printers.cc print/printer.cc print/simple_printer.cc namespace_scope.cc standard_error.cc
-  DEPS conclave_base conclave_client_headers conclave_client_protos conclave_client_tls_context CLI11::CLI11 absl::status absl::strings fmt::fmt
+  DEPS conclave_base conclave_client_headers conclave_client_protos conclave_client_tls_context conclave_progress CLI11::CLI11 absl::status absl::strings fmt::fmt
   OWN conclave_config_text nlohmann_json::nlohmann_json yaml-cpp OpenSSL::SSL OpenSSL::Crypto ZLIB::ZLIB)
 
 conclave_client_proto_library(conclave_ctl_protos diagnosis member_status revision rollout roster usage)

@@ -5,6 +5,7 @@
 #include <stdexcept>
 
 #include "absl/strings/str_join.h"
+#include "base/posix_progress_line.h"
 #include "client/ctl/command.h"
 #include "client/ctl/endpoint_choice.h"
 #include "client/ctl/go_text.h"
@@ -165,8 +166,10 @@ class SnapshotSave : public Command {
                                 absl::StrJoin(endpoints, " ")));
     }
     SnapshotFile file(all[0]);
-    const std::string version = Copy(tool, file);
+    ProgressLine line;
+    const std::string version = Copy(tool, file, line);
     file.Finish();
+    ProgressLine::Erase();
     Print(fmt::format("Snapshot saved at {}\n", all[0]));
     if (!version.empty()) Print(fmt::format("Server version {}\n", version));
     return kDone;
@@ -174,9 +177,10 @@ class SnapshotSave : public Command {
 
  private:
   // Returns the version of the store that made it, if it says so.
-  static std::string Copy(Tool& tool, SnapshotFile& file) {
+  static std::string Copy(Tool& tool, SnapshotFile& file, ProgressLine& line) {
     MessageStream stream = tool.client().Stream("/etcdserverpb.Maintenance/Snapshot", "");
     std::string version;
+    std::uint64_t saved = 0;
     // The default for short commands is too short for a member with a busy disk.
     const bool is_default = tool.options().command_timeout == GlobalOptions().command_timeout;
     const std::chrono::milliseconds silence_max =
@@ -196,6 +200,9 @@ class SnapshotSave : public Command {
         throw Failure(kInterrupted, "cannot parse the response to Maintenance/Snapshot");
       }
       file.Write(part.blob());
+      saved += part.blob().size();
+      const std::uint64_t total = saved + part.remaining_bytes();
+      line.Show("saving the snapshot", saved, total, total);
       if (!part.version().empty()) version = part.version();
     }
   }

@@ -7,6 +7,7 @@
 #include <cstdio>
 #include <cstdlib>
 
+#include "base/posix_progress_line.h"
 #include "client/ctl/go_text.h"
 #include "client/ctl/standard_error.h"
 
@@ -71,10 +72,7 @@ void Write(std::string_view text) {
 
 }  // namespace
 
-bool IsLive(int fd) {
-  const char* const kind = std::getenv("TERM");
-  return isatty(fd) == 1 && kind != nullptr && *kind != '\0' && std::string_view(kind) != "dumb";
-}
+bool IsLive(int fd) { return IsLiveTerminal(fd); }
 
 bool HasColour(int fd) { return !IsSet("NO_COLOR") && IsLive(fd); }
 

@@ -136,7 +136,7 @@ add_scenario("crash", "", "crash --exchange {bin}/conclave --retry-within 60", "
 add("instructions_short", "e2e alone", "benchmarks.instructions", BENCH, "valgrind", arguments="--short")
 add("ctl_guard", "e2e", "e2e.client.ctl.guard_test", "conclave-guard-player")
 for topic, tools in {"run": "", "wait": "", "token": "", "terminal": "etcd protoc zsh fish", "mirror": "protoc", "usability": "etcd"}.items():
-    add(f"ctl_{topic}", "e2e", f"e2e.client.ctl.{topic}_test", CTL, tools)
+    add(f"ctl_{topic}", "e2e", f"e2e.client.ctl.{topic}_test", f"{CTL} conclave-backup conclave-snapshot" if topic == "terminal" else CTL, tools)
 add("ctl_doctor", "e2e", "e2e.client.ctl.doctor_test", f"{CTL} conclave-links libconclave_faults.so", "etcd openssl")
 add("ctl_failover", "e2e", "e2e.client.ctl.failover_test", CTL, "flock")
 add("ctl_namespace", "e2e", "e2e.client.ctl.namespace_test", f"{CTL} conclave-backup")

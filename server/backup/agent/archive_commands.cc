@@ -307,6 +307,7 @@ RestoredFile RestoreToFile(const Invocation& invocation, const Workspace& worksp
     };
     counts = Require((*replay)->Write(final_revision, write));
     file.Finish();
+    ProgressLine::Erase();
   } catch (const ctl::Failure& failure) {
     ThrowIfDiskFull(failure, [&] { return BytesOfPoint(*store, timeline, point, workspace); });
     throw;
@@ -380,8 +381,11 @@ int RestoreArchive(const Invocation& invocation) {
     throw ctl::Failure(ctl::kBadArguments,
                        "--revision-clock has no effect with --bump-revision or several members");
   }
+  ProgressLine line;
+  // With a report, this is a part of a server, which logs to the same standard error.
   const Workspace workspace =
-      invocation.MakeWorkspace(PrintLine, FolderNear(member ? member->data_dir : flags.output));
+      invocation.MakeWorkspace(PrintLine, FolderNear(member ? member->data_dir : flags.output),
+                               flags.report.empty() ? &line : nullptr);
   if (!member) {
     RequireNewOutput(flags.output);
     const RestoredFile file =
@@ -406,8 +410,10 @@ int RestoreArchive(const Invocation& invocation) {
   const std::string path = folder->PathOf("restored.db");
   const RestoredFile file = RestoreToFile(invocation, workspace, member, target, bump, path);
   Require(workspace.progress("creating the data directory", 0, 0));
-  const kv::RestoredStore restored =
-      Require(server::RestoreMember(fs, *member, {.snapshot = path}));
+  const kv::RestoredStore restored = Require(server::RestoreMember(
+      fs, *member,
+      {.snapshot = path, .progress = line.ForFile("creating the data directory", path)}));
+  ProgressLine::Erase();
   std::ranges::for_each(restored.notes, PrintLine);
   RecordInArchive(invocation, file);
   fmt::print("Restored member {} in {} with {}\n", member->name, member->data_dir, file.content);

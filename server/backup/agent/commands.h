@@ -10,6 +10,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "base/posix_progress_line.h"
 #include "client/ctl/backup_flags.h"
 #include "client/ctl/failure.h"
 #include "server/backup/agent/object_store.h"
@@ -28,8 +29,9 @@ struct Invocation {
   std::unique_ptr<ObjectStore> OpenStore(bool create, const std::atomic<bool>& cancelled) const;
   // Returns a workspace in --temp-dir, else in `fallback`, else in $TMPDIR or /var/tmp. It passes
   // a line of progress to `print` every five seconds, and ends operations once `stopping` is set.
-  Workspace MakeWorkspace(std::function<void(const std::string&)> print,
-                          std::string fallback = "") const;
+  // On a terminal, it shows the progress on `line` instead, unless that is null.
+  Workspace MakeWorkspace(std::function<void(const std::string&)> print, std::string fallback = "",
+                          ProgressLine* line = nullptr) const;
 };
 
 // Throws the error as a Failure.

@@ -6,6 +6,7 @@
 #include <filesystem>
 
 #include "absl/time/clock.h"
+#include "base/posix_progress_line.h"
 #include "base/text.h"
 #include "client/ctl/terminal_text.h"
 #include "server/backup/agent/commands.h"
@@ -40,6 +41,7 @@ void Require(const absl::Status& status) {
 }
 
 void PrintLine(const std::string& text) {
+  ProgressLine::Erase();
   std::fputs(ctl::VisibleLines(text).append("\n").c_str(), stderr);
 }
 
@@ -69,16 +71,20 @@ std::unique_ptr<ObjectStore> Invocation::OpenStore(bool create,
 }
 
 Workspace Invocation::MakeWorkspace(std::function<void(const std::string&)> print,
-                                    std::string fallback) const {
+                                    std::string fallback, ProgressLine* line) const {
   using Steady = std::chrono::steady_clock;
   constexpr std::chrono::seconds kPrintEvery(5);
   if (fallback.empty()) fallback = VariableOrEmpty("TMPDIR");
   // /tmp is often in memory.
   if (fallback.empty()) fallback = std::filesystem::exists("/var/tmp") ? "/var/tmp" : "/tmp";
-  auto progress = [&stop = stopping, print = std::move(print), kPrintEvery, printed = Steady::now(),
-                   called = Steady::now()](std::string_view task, uint64_t done,
-                                           uint64_t total) mutable {
+  auto progress = [&stop = stopping, print = std::move(print), line, kPrintEvery,
+                   printed = Steady::now(), called = Steady::now()](
+                      std::string_view task, uint64_t done, uint64_t total) mutable {
     if (stop) return absl::CancelledError("interrupted");
+    if (line != nullptr && line->is_live()) {
+      line->Show(task, done, total);
+      return absl::OkStatus();
+    }
     const Steady::time_point now = Steady::now();
     // After a long silence a new operation has begun, which may be a short one.
     if (now - std::exchange(called, now) > std::chrono::minutes(5)) printed = now;

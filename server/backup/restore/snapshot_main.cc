@@ -35,6 +35,7 @@
 #include "absl/strings/numbers.h"
 #include "base/net/descriptors.h"
 #include "base/posix_file_system.h"
+#include "base/posix_progress_line.h"
 #include "base/text.h"
 #include "kvstore/backup/snapshot_status.h"
 #include "nlohmann/json.hpp"
@@ -159,8 +160,11 @@ int Restore(const std::string& path, const std::vector<std::string>& arguments) 
   }
   RaiseDescriptorLimit();
   PosixFileSystem fs;
+  ProgressLine line;
+  flags.request.progress = line.ForFile("restoring the snapshot", path);
   const absl::StatusOr<kv::RestoredStore> restored =
       RestoreMember(fs, parsed->config, flags.request);
+  ProgressLine::Erase();
   if (!restored.ok()) return Fail(restored.status());
   for (const std::string& note : restored->notes) fmt::print(stderr, "{}\n", note);
   if (!restored->warning.empty()) PrintWarning(restored->warning);

@@ -1,4 +1,4 @@
-"""What conclavectl does for people, on real terminals and with real servers: completion, contexts, escaping and `top`.
+"""What conclavectl does for people, on real terminals and with real servers: completion, contexts, escaping, progress and `top`.
 
     python3 -m e2e ctl_terminal [--timing] [unittest's arguments]
 
@@ -21,13 +21,16 @@ import struct
 import subprocess
 import tempfile
 import termios
+import threading
 import time
 import unittest
 
 from cluster import HANG_LIMIT_S, Binary, Cluster, wait_until
 from cluster.ports import reserve_ports
 from e2e.support import rpc
+from e2e.support.backup_agent import Agent, backup_environment
 from e2e.support.ctl import LONG_TTL_S, tool_environment
+from e2e.support.s3_mock import Mock
 from e2e.support.settings import BIN, CTL, SERVER, TIMING
 
 UNUSED_ENDPOINT = f"127.0.0.1:{reserve_ports(1)[0].number}"
@@ -403,6 +406,58 @@ class EscapeTest(TerminalTest):
         self.assertIn(self.ESCAPED, self.shown("version"))
         piped = subprocess.run([CTL, "version"], env=self.environment, capture_output=True, timeout=HANG_LIMIT_S)
         self.assertIn(self.CONTROLS.encode(), piped.stderr)
+
+
+class ProgressTest(TerminalTest):
+    ERASED = r"\x1b\[K\r\x1b\[K"
+
+    def test_a_slow_save_shows_its_progress_only_on_a_terminal(self) -> None:
+        cluster = self.enterContext(Cluster(Binary.of(SERVER), flags=("--snapshot-send-bytes-per-second=1048576",)))
+        self.environment["ETCDCTL_ENDPOINTS"] = cluster.endpoints[0]
+        with rpc.Connection(cluster.endpoints[0]) as store:
+            for key in range(24):
+                store.call("KV.Put", key=b"%d" % key, value=bytes(1 << 17))
+        terminal = self.start(CTL, "snapshot", "save", "shown.db")
+        self.assertEqual(self.ctl("snapshot", "save", "piped.db").stderr, "")
+        terminal.expect(r"\rsaving the snapshot: \d+% of 3\.\d MB, [\d.]+ MB/s, about .* left")
+        terminal.expect(self.ERASED + "Snapshot saved at shown.db")
+
+    def test_quick_commands_show_none(self) -> None:
+        self.environment["ETCDCTL_ENDPOINTS"] = CLUSTER.endpoints[0]
+        for command, result in (("save", "Snapshot saved"), ("restore", "Restored member")):
+            began = time.monotonic()
+            seen = self.start(CTL, "snapshot", command, "quick.db").expect(result)
+            self.assertTrue("\x1b" not in seen or time.monotonic() - began >= 1, seen)
+
+    def test_a_slow_restore_shows_its_progress_only_on_a_terminal(self) -> None:
+        self.ctl(f"--endpoints={CLUSTER.endpoints[0]}", "snapshot", "save", "saved.db").check_returncode()
+        os.mkfifo(f"{self.directory}/input")
+
+        def feed() -> None:
+            # This blocks until the restore has opened its input.
+            with open(f"{self.directory}/input", "wb") as pipe, open(f"{self.directory}/saved.db", "rb") as saved:
+                time.sleep(1.1)
+                shutil.copyfileobj(saved, pipe)
+
+        terminal = self.start(CTL, "snapshot", "restore", "input", "--data-dir=shown")
+        feed()
+        terminal.expect(r"\rrestoring the snapshot")
+        terminal.expect(f"(?s){self.ERASED}.*\nRestored member")
+        threading.Thread(target=feed, daemon=True).start()
+        self.assertRegex(self.ctl("snapshot", "restore", "input", "--data-dir=piped").stderr, r"^The new cluster has the ID \w+\n$")
+
+    def test_a_slow_restore_of_a_backup_shows_its_progress_only_on_a_terminal(self) -> None:
+        s3 = self.enterContext(Mock())
+        with Agent("s3://bucket/a", CLUSTER.endpoints, environment=s3.environment) as agent:
+            agent.wait_above("verified_timestamp_seconds")
+        s3.fault = lambda request: time.sleep(1.1) if "/parts/" in request.path else None
+        self.environment = backup_environment(s3.environment) | {"TERM": "xterm"}
+        terminal = self.start(CTL, "backup", "restore", "s3://bucket/a", "--data-dir=shown")
+        piped = self.ctl("backup", "restore", "s3://bucket/a", "--data-dir=piped")
+        self.assertEqual(piped.returncode, 0, piped.stderr)
+        self.assertNotIn("\x1b", piped.stderr)
+        terminal.expect(r"\rdownloading a snapshot: 99%")
+        terminal.expect(f"(?s){self.ERASED}.*\nRestored member")
 
 
 class TopTest(TerminalTest):
