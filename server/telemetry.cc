@@ -118,9 +118,11 @@ Telemetry::Telemetry(const ServerConfig& config, const DispatchTable& methods, c
     server_.OnWalSync(elapsed, entries);
     latest_syncs_[syncs_++ % latest_syncs_.size()] = elapsed;
   });
+  TrackCatchUps();
 }
 
 Telemetry::~Telemetry() {
+  node_->lane()->CancelTimer(catch_up_timer_);
   storage_->member.wal->SetSyncObserver([](Duration, uint64_t) {});
 }
 
@@ -134,12 +136,26 @@ HttpRoute Telemetry::MetricsRoute() {
           }};
 }
 
-void Telemetry::AddVitals(conclavepb::MemberVitals& vitals) const {
+void Telemetry::AddVitals(conclavepb::MemberVitals& vitals) {
   vitals.set_version(std::string(ConclaveVersion()));
   vitals.set_commit(std::string(ConclaveCommit()));
   auto sorted = latest_syncs_;
   std::ranges::sort(sorted);
   vitals.set_median_sync_microseconds(sorted[sorted.size() / 2] / std::chrono::microseconds(1));
+  for (const conclavepb::CatchUpProgress& each : UpdateCatchUps()) *vitals.add_catch_ups() = each;
+}
+
+std::vector<conclavepb::CatchUpProgress> Telemetry::UpdateCatchUps() {
+  const NodeStats stats = node_->stats();
+  return catch_ups_.Update(node_->lane()->Now(), node_->core().Status(), stats.snapshots_fetched,
+                           node_->fenced() || !stats.corruptions.empty());
+}
+
+void Telemetry::TrackCatchUps() {
+  UpdateCatchUps();
+  Executor* const lane = node_->lane();
+  catch_up_timer_ = lane->RunAt(lane->Now() + diagnosis::CatchUpTracker::kUpdateEvery,
+                                [this] { TrackCatchUps(); });
 }
 
 ServerReading Telemetry::Read() const {

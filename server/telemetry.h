@@ -6,12 +6,14 @@
 #include <array>
 #include <functional>
 #include <string_view>
+#include <vector>
 
 #include "base/executor.h"
 #include "kvstore/proto/diagnosis.pb.h"
 #include "raft/transport/tcp/peer_network.h"
 #include "server/api/common/service.h"
 #include "server/config/config.h"
+#include "server/diagnosis/catch_up_tracker.h"
 #include "server/http2/http_route.h"
 #include "server/http2/request_memory.h"
 #include "server/membership/startup/member_locator.h"
@@ -51,11 +53,14 @@ class Telemetry {
   // Returns the registry, for parts that add their own series.
   MetricRegistry& registry() { return registry_; }
   HttpRoute MetricsRoute();
-  // Adds the version and the recent speed of the WAL, for a diagnosis.
-  void AddVitals(conclavepb::MemberVitals& vitals) const;
+  // Adds the version, the recent speed of the WAL and the members that catch up, for a diagnosis.
+  void AddVitals(conclavepb::MemberVitals& vitals);
 
  private:
   ServerReading Read() const;
+  std::vector<conclavepb::CatchUpProgress> UpdateCatchUps();
+  // Updates them periodically, so that the first diagnosis already has a rate.
+  void TrackCatchUps();
 
   Node* const node_;
   PeerNetwork* const peers_;
@@ -72,6 +77,8 @@ class Telemetry {
   SlowWarnings slow_requests_;
   std::array<Duration, 15> latest_syncs_ = {};  // a ring
   size_t syncs_ = 0;
+  diagnosis::CatchUpTracker catch_ups_{node_->options().core.election_timeout};
+  TimerId catch_up_timer_ = 0;
 };
 
 }  // namespace conclave::server

@@ -9,6 +9,13 @@
 
 namespace conclave::health {
 
+struct CatchUp {
+  enum class Kind { kLog, kSnapshot, kRepair };  // as in diagnosis.proto
+
+  Kind kind = Kind::kLog;
+  std::string progress = {};  // as ProgressText returns it
+};
+
 struct Member {
   uint64_t id = 0;
   std::string name = {};  // its ID in hexadecimal if it has not started
@@ -28,6 +35,7 @@ struct Member {
   int64_t used_bytes = 0;
   int64_t quota_bytes = 0;               // 0 or less if there is none
   std::vector<std::string> errors = {};  // that no other fact describes
+  std::optional<CatchUp> catch_up = {};
 };
 
 struct Alarm {

@@ -115,10 +115,16 @@ Check CheckMembers(const Cluster& cluster, const Quorum& quorum) {
 }
 
 Check CheckTolerance(const Cluster& cluster, const Quorum& quorum) {
-  const int64_t tolerated = quorum.following - quorum.needed;
-  if (!quorum.works || tolerated < 0 || !cluster.has_member_list) {
+  if (!quorum.works || quorum.following < quorum.needed || !cluster.has_member_list) {
     return {"tolerance", Result::kUnknown, "The number of tolerated failures needs a quorum."};
   }
+  // A voter acknowledges no write until it has the earlier ones. A repair keeps the member's log.
+  const int64_t catching_up = std::ranges::count_if(cluster.members, [](const Member& member) {
+    return member.votes && member.leader != 0 && !member.is_stalled && member.catch_up &&
+           member.catch_up->kind != CatchUp::Kind::kRepair;
+  });
+  const int64_t working = quorum.following - catching_up;
+  const int64_t tolerated = std::max<int64_t>(working - quorum.needed, 0);
   std::string summary =
       tolerated == 0 ? "A cluster of one voting member tolerates no failure."
                      : fmt::format("The cluster tolerates {}.", Counted(tolerated, "failure"));
@@ -130,10 +136,11 @@ Check CheckTolerance(const Cluster& cluster, const Quorum& quorum) {
     AddFinding(check, kNotice, "",
                fmt::format("The cluster tolerates no failure: {} of {} voting members work, and a "
                            "quorum is {}.",
-                           quorum.following, quorum.voters, quorum.needed),
+                           working, quorum.voters, quorum.needed),
                quorum.following < quorum.voters
                    ? "Repair the failed members before you restart or remove another one."
-                   : "Add a third voting member.");
+               : catching_up > 0 ? "Wait until all have caught up before you restart or remove one."
+                                 : "Add a third voting member.");
   }
   if (quorum.voters < cluster.target_size) {
     AddFinding(check, kNotice, "",
@@ -187,11 +194,29 @@ Check CheckAlarms(const Cluster& cluster) {
   return check;
 }
 
+std::string CatchUpText(const Member& member) {
+  const CatchUp& catch_up = *member.catch_up;
+  const bool is_measured = !catch_up.progress.empty();
+  const char* const activity = catch_up.kind == CatchUp::Kind::kLog ? "is catching up from the log"
+                               : catch_up.kind == CatchUp::Kind::kRepair
+                                   ? "is being repaired from a snapshot"
+                               : is_measured ? "is catching up from a snapshot"
+                                             : "is behind, and needs a snapshot";
+  return fmt::format("{} {}{}{}.", member.name, activity, is_measured ? ": " : "",
+                     catch_up.progress);
+}
+
 Check CheckLag(const Cluster& cluster) {
   Check check = Passed("lag", "All members are up to date.");
   uint64_t committed = 0;
   for (const Member& member : cluster.members) committed = std::max(committed, member.commit_index);
   for (const Member& member : cluster.members) {
+    if (member.catch_up) {
+      AddFinding(check, kFault, member.name, CatchUpText(member),
+                 "Wait for it. If it does not catch up, read its log, and check its disk, its CPU "
+                 "and its network.");
+      continue;
+    }
     const uint64_t lag = committed - std::min(committed, member.applied_index);
     if (!member.has_figures || lag <= kLagEntriesMax) continue;
     AddFinding(check, kFault, member.name,

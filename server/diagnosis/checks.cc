@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/progress.h"
 #include "client/health/quorum.h"
 #include "client/health/rules.h"
 #include "client/health/staleness.h"
@@ -45,6 +46,32 @@ conclavepb::RosterResponse MergedRoster(const ClusterFacts& facts) {
   add_from(leader.vitals && leader.vitals->has_roster() ? leader : own, /*only_blocked=*/false);
   for (const MemberFacts& member : facts.members) add_from(member, /*only_blocked=*/true);
   return roster;
+}
+
+// Returns the member's own report, or else its leader's. Returns null if it does not catch up.
+const conclavepb::CatchUpProgress* CatchUpOf(const ClusterFacts& facts, const MemberFacts& member) {
+  const uint64_t leader = member.status ? member.status->leader() : OwnLeader(facts);
+  for (const MemberFacts* reporter : {&member, &MemberWithId(facts, leader)}) {
+    if (!reporter->vitals) continue;
+    for (const conclavepb::CatchUpProgress& progress : reporter->vitals->catch_ups()) {
+      // The log can fill a narrow link and delay the answer. A silent member's need for a snapshot
+      // proves no progress.
+      if (progress.member() == member.id && (member.status || progress.per_second() > 0))
+        return &progress;
+    }
+  }
+  return nullptr;
+}
+
+health::CatchUp HealthFactsOf(const conclavepb::CatchUpProgress& progress) {
+  const ProgressEstimate estimate{.done = progress.done(),
+                                  .total = progress.total(),
+                                  .per_second = progress.per_second(),
+                                  .seconds_left = progress.seconds_left()};
+  const bool by_log = progress.kind() == conclavepb::CatchUpProgress::LOG;
+  return {.kind = static_cast<health::CatchUp::Kind>(progress.kind()),
+          .progress =
+              ProgressText(estimate, by_log ? ProgressUnit::kLogEntries : ProgressUnit::kBytes)};
 }
 
 health::Member HealthFactsOf(const MemberFacts& facts, uint64_t own_leader) {
@@ -97,6 +124,9 @@ health::Cluster HealthFactsOf(const ClusterFacts& facts, const conclavepb::Roste
       .has_tree = facts.tree.has_value()};
   for (const MemberFacts& member : facts.members) {
     cluster.members.push_back(HealthFactsOf(member, OwnLeader(facts)));
+    if (const auto* progress = CatchUpOf(facts, member)) {
+      cluster.members.back().catch_up = HealthFactsOf(*progress);
+    }
   }
   cluster.is_quorum_confirmed = LeaderHasQuorum(facts, health::QuorumOf(cluster));
   for (const AlarmFacts& alarm : facts.alarms) {
@@ -172,6 +202,9 @@ conclavepb::DiagnosisResponse Diagnose(const ClusterFacts& facts) {
       response);
   for (const health::Member& member : cluster.members) {
     if (!member.answers) response.add_silent_members(member.id);
+  }
+  for (const MemberFacts& member : facts.members) {
+    if (const auto* progress = CatchUpOf(facts, member)) *response.add_catch_ups() = *progress;
   }
   const auto add_trust = [&response](const auto& node) {
     if (!node.vitals) return;

@@ -210,6 +210,42 @@ TEST(DiagnosisTest, ReportsAMemberThatIsMoreThan5000EntriesBehind) {
   EXPECT_THAT(Found(facts), ElementsAre("lag"));
 }
 
+conclavepb::CatchUpProgress& AddSnapshotOf(uint64_t member, MemberFacts& reporter) {
+  conclavepb::CatchUpProgress& progress = *reporter.vitals->add_catch_ups();
+  progress.set_member(member);
+  progress.set_kind(conclavepb::CatchUpProgress::SNAPSHOT);
+  return progress;
+}
+
+TEST(DiagnosisTest, AVoterThatCatchesUpDegradesTheClusterAndCannotCoverAFailure) {
+  ClusterFacts facts = Healthy(3);
+  AddSnapshotOf(3, facts.members[0]);
+  EXPECT_THAT(Found(facts), ElementsAre("tolerance", "lag"));
+  EXPECT_EQ(Diagnose(facts).health(), Reported::DEGRADED);
+  EXPECT_EQ(CheckOf(facts, "lag").findings(0).text(), "m3 is behind, and needs a snapshot.");
+  conclavepb::CatchUpProgress& own = AddSnapshotOf(3, facts.members[2]);
+  own.set_total(100'000'000);
+  own.set_done(42'000'000);
+  own.set_seconds_left(7);
+  EXPECT_EQ(CheckOf(facts, "lag").findings(0).text(),
+            "m3 is catching up from a snapshot: 42% of 100 MB, about 7 s left.");
+  EXPECT_EQ(Diagnose(facts).catch_ups_size(), 1);
+  own.set_kind(conclavepb::CatchUpProgress::REPAIR);
+  EXPECT_THAT(Found(facts), ElementsAre("lag"));
+  Silence(facts.members[2]);
+  EXPECT_THAT(Found(facts), ElementsAre("members", "tolerance"));
+  EXPECT_EQ(Diagnose(facts).catch_ups_size(), 0);
+  facts.members[0].vitals->mutable_catch_ups(0)->set_kind(conclavepb::CatchUpProgress::LOG);
+  facts.members[0].vitals->mutable_catch_ups(0)->set_per_second(3);
+  EXPECT_THAT(Found(facts), ElementsAre("members", "tolerance", "lag"));
+}
+
+TEST(DiagnosisTest, AReplicaThatCatchesUpLeavesTheTolerance) {
+  ClusterFacts facts = Healthy(3, 1);
+  AddSnapshotOf(4, facts.members[3]);
+  EXPECT_THAT(Found(facts), ElementsAre("lag"));
+}
+
 TEST(DiagnosisTest, AnEarlierReleaseIsVersionSkewAndLeavesChecksUnknown) {
   ClusterFacts facts = Healthy(3);
   facts.members[2].vitals.reset();

@@ -119,6 +119,27 @@ void AddTlsCauses(const Observations& seen, const wire::DiagnosisResponse& diagn
   }
 }
 
+// Returns a diagnosis that has members that catch up, or null. A leader of an earlier release
+// reports none, but a newer follower does.
+const wire::DiagnosisResponse* DiagnosisWithCatchUps(const Observations& seen,
+                                                     const wire::DiagnosisResponse* best) {
+  if (best == nullptr || !best->catch_ups().empty()) return best;
+  for (const auto& [endpoint, other] : seen.diagnoses) {
+    if (other.ok() && !other->catch_ups().empty() &&
+        other->header().cluster_id() == best->header().cluster_id()) {
+      return &*other;
+    }
+  }
+  return nullptr;
+}
+
+void AdoptCatchUpFindings(const wire::DiagnosisResponse& diagnosis, Report& report) {
+  for (const Check& check : diagnosis.checks()) {
+    const bool is_affected = check.name() == "lag" || check.name() == "tolerance";
+    if (is_affected && check.result() >= Check::WARNING) report.At(check.name()) = check;
+  }
+}
+
 std::string WhyNoDiagnosis(const Observations& seen) {
   if (seen.diagnoses.empty())
     return "No member reported its status, so the cluster was not checked.";
@@ -150,6 +171,12 @@ void AddFinding(Check& check, health::Severity severity, std::string member, std
   health::WriteFinding({severity, std::move(member), std::move(text), std::move(remedy)}, check);
 }
 
+const wire::CatchUpProgress* FindCatchUp(const std::vector<wire::CatchUpProgress>& all,
+                                         std::uint64_t member) {
+  const auto found = std::ranges::find(all, member, &wire::CatchUpProgress::member);
+  return found == all.end() ? nullptr : &*found;
+}
+
 // Prefers the newest leader. In a partition without one, prefers the larger side, and a voter.
 const wire::DiagnosisResponse* BestDiagnosis(const Observations& seen) {
   const auto rank = [&seen](const MemberSample& sample) {
@@ -177,7 +204,13 @@ Report MakeReport(const Observations& observations, const wire::DiagnosisRespons
   endpoints.set_result(Check::OK);
   endpoints.set_summary("All endpoints that answer belong to one cluster.");
   CheckOneCluster(observations, endpoints);
+  const wire::DiagnosisResponse* const catching_up = DiagnosisWithCatchUps(observations, diagnosis);
+  if (catching_up != nullptr) {
+    report.catch_ups.assign(catching_up->catch_ups().begin(), catching_up->catch_ups().end());
+  }
   for (const MemberSample& sample : observations.samples) {
+    // After its start, a member serves no clients until it has caught up.
+    if (!sample.status && FindCatchUp(report.catch_ups, sample.id) != nullptr) continue;
     CheckEndpoint(observations, sample, diagnosis, endpoints);
   }
   if (diagnosis == nullptr) {
@@ -190,6 +223,7 @@ Report MakeReport(const Observations& observations, const wire::DiagnosisRespons
   report.cluster_id = diagnosis->header().cluster_id();
   report.checks.insert(report.checks.end(), diagnosis->checks().begin(), diagnosis->checks().end());
   AddTlsCauses(observations, *diagnosis, report);
+  if (catching_up != nullptr) AdoptCatchUpFindings(*catching_up, report);
   if (!observations.read_error.empty() && report.At("quorum").result() != Check::CRITICAL &&
       report.At("alarms").result() != Check::CRITICAL) {
     AddFinding(report.At("quorum"), health::kOutage, "",

@@ -34,6 +34,7 @@ struct Report {
   std::string member = "";  // that made the diagnosis; empty if none did
   std::uint64_t cluster_id = 0;
   std::vector<Check> checks = {};
+  std::vector<wire::CatchUpProgress> catch_ups = {};
 
   // Returns the check with this name. Adds it, as skipped, if it is missing.
   Check& At(std::string_view name);
@@ -44,6 +45,10 @@ struct Report {
 // Adds a finding, and raises the check's result to its severity.
 void AddFinding(Check& check, health::Severity severity, std::string member, std::string text,
                 std::string remedy);
+
+// Returns null if the member does not catch up.
+const wire::CatchUpProgress* FindCatchUp(const std::vector<wire::CatchUpProgress>& all,
+                                         std::uint64_t member);
 
 // Returns the diagnosis of the best informed member, or null if no member has made one.
 const wire::DiagnosisResponse* BestDiagnosis(const Observations& seen);

@@ -74,6 +74,7 @@ ClusterSummary Summarize(const doctor::Observations& seen) {
   for (const health::Alarm& alarm : AlarmsOf(seen))
     summary.alarms.push_back(NamedAlarm(alarm, seen.members));
   const doctor::Report report = is_known ? RatedReport(seen) : doctor::MakeReport(seen, nullptr);
+  summary.catch_ups = report.catch_ups;
   for (const doctor::Check& check : report.checks) {
     for (const doctor::Check::Finding& finding : check.findings()) {
       const ClusterHealth effect =

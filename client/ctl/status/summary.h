@@ -39,6 +39,7 @@ struct ClusterSummary {
   std::vector<ClusterAlarm> alarms = {};
   std::vector<ClusterProblem> problems = {};  // the worst first
   std::vector<ClusterProblem> notices = {};   // about the cluster, without an effect on its health
+  std::vector<wire::CatchUpProgress> catch_ups = {};
 };
 
 // Returns the verdict on the cluster, with every finding. Leaves `authentication` empty.

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
+#include "absl/strings/ascii.h"
 #include "client/ctl/go_text.h"
 #include "client/ctl/status/summary.h"
 #include "client/ctl/terminal_text.h"
@@ -38,13 +39,15 @@ std::string UsageText(const StoreUsage& usage) {
                      100 * static_cast<double>(usage.bytes) / static_cast<double>(*usage.quota));
 }
 
-std::string MemberTable(const std::vector<MemberView>& members) {
+std::string MemberTable(const ClusterSummary& summary) {
   std::vector<std::vector<std::string>> rows{
       {"MEMBER", "ROLE", "ADDRESS", "VERSION", "LAG", "STORE"}};
-  for (const MemberView& member : members) {
+  for (const MemberView& member : summary.view.members) {
     const MemberSample& sample = member.sample;
-    const std::string role =
-        (sample.is_replica && !sample.status ? "replica, " : "") + SummaryRole(member);
+    const bool catches_up =
+        !sample.status && doctor::FindCatchUp(summary.catch_ups, sample.id) != nullptr;
+    const std::string role = (sample.is_replica && !sample.status ? "replica, " : "") +
+                             (catches_up ? "catching up" : SummaryRole(member));
     rows.push_back({Visible(DisplayName(sample)), role, Visible(sample.endpoint)});
     if (!sample.status) continue;
     std::string version = ServerVersionOf(sample);
@@ -79,6 +82,21 @@ std::string ProblemList(const std::vector<ClusterProblem>& problems) {
   return text;
 }
 
+// Returns null if the member does not catch up.
+nlohmann::ordered_json CatchUpJson(const ClusterSummary& summary, std::uint64_t member) {
+  using Json = nlohmann::ordered_json;
+  const wire::CatchUpProgress* const found = doctor::FindCatchUp(summary.catch_ups, member);
+  if (found == nullptr) return nullptr;
+  const auto known = [](std::uint64_t number) { return number == 0 ? Json() : Json(number); };
+  const bool is_measured = found->total() > 0;
+  return {{"kind", absl::AsciiStrToLower(wire::CatchUpProgress::Kind_Name(found->kind()))},
+          {"percent", is_measured ? Json(found->percent()) : Json()},
+          {"done", is_measured ? Json(found->done()) : Json()},
+          {"total", known(found->total())},
+          {"per_second", known(found->per_second())},
+          {"seconds_left", known(found->seconds_left())}};
+}
+
 }  // namespace
 
 std::string SummaryText(const ClusterSummary& summary) {
@@ -100,7 +118,7 @@ std::string SummaryText(const ClusterSummary& summary) {
         "Leader:          {} (term {})\nRevision:        {}\nAlarms:          {}\n"
         "Authentication:  {}\n\n{}",
         view.leader.empty() ? std::string("none") : Visible(view.leader), view.term, view.revision,
-        fmt::join(alarms, ", "), authentication, MemberTable(view.members));
+        fmt::join(alarms, ", "), authentication, MemberTable(summary));
   }
   if (!summary.problems.empty()) text += "\n" + ProblemList(summary.problems);
   if (!summary.notices.empty()) text += "\nNotices:\n" + ProblemList(summary.notices);
@@ -140,6 +158,7 @@ std::string SummaryJson(const ClusterSummary& summary) {
       row["error"] = sample.error;
       row["replica"] = sample.is_replica;
     }
+    row["catch_up"] = CatchUpJson(summary, sample.id);
     all["members"].push_back(std::move(row));
   }
   for (const ClusterProblem& problem : summary.problems) {

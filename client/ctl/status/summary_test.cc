@@ -55,6 +55,26 @@ TEST(SummaryTest, LagAndANearlyFullQuotaDegrade) {
   ExpectVerdict(facts, ClusterHealth::kDegraded, "m2 is 8000 log entries behind.");
 }
 
+TEST(DoctorReportTest, TakesACatchUpFromAFollowerIfTheLeaderReportsNone) {
+  doctor::Observations seen = HealthyFacts();
+  seen.members[2].status.reset();
+  seen.samples = seen.members;
+  wire::DiagnosisResponse leaders;
+  health::WriteChecks({health::Passed("lag", "")}, leaders);
+  EXPECT_EQ(doctor::MakeReport(seen, &leaders).At("endpoints").findings_size(), 1);
+
+  health::Check lag = health::Passed("lag", "");
+  health::AddFinding(lag, health::kFault, "m3", "m3 is catching up.", "Wait.");
+  wire::DiagnosisResponse followers;
+  health::WriteChecks({lag}, followers);
+  followers.add_catch_ups()->set_member(3);
+  seen.diagnoses.emplace("host:2", followers);
+  doctor::Report report = doctor::MakeReport(seen, &leaders);
+  EXPECT_EQ(report.At("endpoints").findings_size(), 0);
+  EXPECT_EQ(report.At("lag").findings_size(), 1);
+  EXPECT_EQ(report.catch_ups.size(), 1U);
+}
+
 TEST(SummaryTest, ACutOffMemberDoesNotSpeakForTheCluster) {
   doctor::Observations facts = HealthyFacts();
   facts.members[1].status->set_leader(0);

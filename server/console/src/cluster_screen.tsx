@@ -7,7 +7,7 @@ import { cluster, consoleOf, lagOf, meaningOf, quotaPart, refreshCluster, refusa
 import type { Cluster } from "./members";
 import { isManaged, isReplica, isThere, isVoter, nameOf, ownName } from "./members";
 import { AddMember, HowToJoin, MoveLeader, PromoteMember, RemoveMember } from "./member_dialogs";
-import type { Finding, Health, MemberStatus, WaitingNode } from "./messages";
+import type { CatchUpProgress, Finding, Health, MemberStatus, WaitingNode } from "./messages";
 import type { Reading } from "./metrics";
 import { quantileOf, rateOf, readMetrics } from "./metrics";
 import { usePermissions } from "./permissions";
@@ -16,7 +16,7 @@ import { DownloadSnapshot } from "./snapshot";
 import { useAction, usePolling, useStore } from "./store";
 import type { Mood } from "./ui";
 import { Failure, Meter, Notice, Sign, WithCommands } from "./ui";
-import { plural, showCount, showId, showRate, showSeconds, showSize } from "./words";
+import { plural, showCount, showId, showRate, showSeconds, showSize, showSpan } from "./words";
 
 const READ_EVERY_MS = 2_000;
 const READINGS_MAX = 61;
@@ -176,6 +176,7 @@ function MemberRow(props: { now: Cluster; of: MemberStatus; onChange: ((change: 
   const isOwn = of === now.own;
   const address = consoleOf(member);
   const lag = status ? lagOf(status, now.members) : 0;
+  const catchUp = now.diagnosis.catch_ups?.find((each) => each.member === member.ID);
   // Only the leader can hand over, so that is done where it serves the page.
   const mayLead = now.own?.member.ID === now.leader && !isOwn && isVoter(of) && isThere(now, of);
   return (
@@ -197,7 +198,7 @@ function MemberRow(props: { now: Cluster; of: MemberStatus; onChange: ((change: 
       </td>
       <td data-label="Raft index">
         {status ? showCount(Number(status.raftIndex ?? 0)) : "–"}
-        {lag >= 100 && <small> {showCount(lag)} behind</small>}
+        {catchUp ? <CatchUp name={nameOf(member)} progress={catchUp} /> : lag >= 100 && <small> {showCount(lag)} behind</small>}
       </td>
       <td data-label="DB size">
         {status ? (
@@ -219,6 +220,20 @@ function MemberRow(props: { now: Cluster; of: MemberStatus; onChange: ((change: 
         </td>
       )}
     </tr>
+  );
+}
+
+function CatchUp({ name, progress }: { name: string; progress: CatchUpProgress }): JSX.Element {
+  const { total, percent = 0, seconds_left: left } = progress;
+  if (!total) return <small> needs a snapshot</small>;
+  return (
+    <div>
+      <Meter label={`Progress of ${name}`} part={percent / 100} mood="good" />
+      <br />
+      <small>
+        {percent}%{left && `, ${showSpan(1000 * Number(left))} left`}
+      </small>
+    </div>
   );
 }
 

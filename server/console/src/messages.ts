@@ -82,6 +82,13 @@ export interface Check {
   findings?: Finding[];
 }
 
+export interface CatchUpProgress {
+  member: string;
+  total?: string;
+  seconds_left?: string;
+  percent?: number;
+}
+
 export interface Diagnosis {
   header: Header;
   member: string;
@@ -91,6 +98,7 @@ export interface Diagnosis {
   has_tree?: boolean;
   members?: MemberStatus[];
   silent_members?: string[];
+  catch_ups?: CatchUpProgress[];
   roster?: { size?: number; replicas?: string[]; waiting?: WaitingNode[] };
 }
 

@@ -136,9 +136,10 @@ export function DialogForm(props: {
 }
 
 /** How much of something is used. */
-export function Meter({ label, part }: { label: string; part: number }): JSX.Element {
+export function Meter(props: { label: string; part: number; mood?: Mood }): JSX.Element {
+  const { label, part } = props;
   const percent = Math.min(100, Math.round(part * 100));
-  const mood = part > 0.95 ? "bad" : part > 0.8 ? "warn" : "good";
+  const mood = props.mood ?? (part > 0.95 ? "bad" : part > 0.8 ? "warn" : "good");
   return (
     <span class="meter" role="meter" aria-label={label} aria-valuenow={percent} aria-valuemin={0} aria-valuemax={100}>
       <span class={mood} style={{ width: `${Math.max(percent, part > 0 ? 2 : 0)}%` }} />

@@ -20,6 +20,19 @@ async function removeMember(page: Page, name: string, effect: string): Promise<v
   });
 }
 
+export async function showsACatchUp(browser: Browser): Promise<void> {
+  await newCluster({ links: false, flags: ["--snapshot-count=20", "--snapshot-catchup-entries=10", "--snapshot-send-bytes-per-second=1048576"] });
+  const page = await openPage(browser, 0, "");
+  await see(page, "The cluster is healthy");
+  assert.equal(await page.getByRole("meter", { name: /^Progress/ }).count(), 0);
+  await order("kill 2");
+  for (let i = 0; i < 200; i++) await retried(() => put(`key${i}`, randomBytes(1 << 17).toString("hex")));
+  await order("start 2");
+  await see(page, "m2 is catching up from a snapshot");
+  await see(page.getByRole("row", { name: /^m2/ }), /\d+%, .* left/);
+  await screenshot(page, "test-catch-up");
+}
+
 export async function managesMembers(browser: Browser): Promise<void> {
   const page = await openPage(browser, 0, "");
   await see(page, "The cluster is healthy");

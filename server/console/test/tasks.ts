@@ -1,6 +1,6 @@
 // The tasks that each get a new cluster of three members with links. Register one with a line like
 // `export { listsLeases } from "./leases";`. A task is an async function that takes the Browser.
-export { advisesOnALostQuorum, downloadsASnapshot, managesMembers, offersASignInWithoutAQuorum, warnsOnACutOffMember } from "./cluster";
+export { advisesOnALostQuorum, downloadsASnapshot, managesMembers, offersASignInWithoutAQuorum, showsACatchUp, warnsOnACutOffMember } from "./cluster";
 export { countsInstancesByName } from "./config_instances";
 export { showsFindings, showsUsage } from "./doctor";
 export { findsElectionsInALargeStore, limitsLeasesToPermissions, listsAndRevokesLeases, namesKeysThatBlockElections, tellsQueuesApart } from "./elections";

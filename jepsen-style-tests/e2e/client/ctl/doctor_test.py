@@ -6,9 +6,11 @@ It needs etcd and openssl.
 """
 
 import concurrent.futures
+import itertools
 import json
 import os
 import pathlib
+import re
 import shutil
 import socket
 import tempfile
@@ -18,6 +20,8 @@ from unittest import mock
 from cluster import HANG_LIMIT_S, Authority, Binary, Cluster, Member, ProductionCluster, Tls, wait_until
 from cluster.ports import reserve_ports
 from cluster.status import status_of
+from e2e.support import rpc
+from e2e.support.corruption import SHORT_LOG
 from e2e.support.ctl import ToolTest, take_identity, tool_environment
 from e2e.support.http_json import post
 from e2e.support.joining import Nodes
@@ -232,6 +236,80 @@ class JoiningTest(DoctorTest):
         for node in nodes:
             node.start()
         self.expect("critical", {"quorum": "still forming, and serves no clients: it has 2 of 3", "tolerance": ""}, f"--endpoints={nodes[0].client_url}")
+
+
+class CatchUpTest(DoctorTest):
+    """Each transfer would take about 50 s, unless the test lifts its limit."""
+
+    LIMIT = "--snapshot-send-bytes-per-second=1048576"
+
+    def fill(self, member: Member) -> None:
+        with rpc.Connection(member.client_address) as connection:
+            for key in range(200):
+                connection.call_until_served("KV.Put", key=b"%d" % key, value=os.urandom(1 << 18))
+
+    def expect_progress(self, kind: str, text: str) -> None:
+        """Repeats `status` until exactly one member has an estimate, in JSON and in the text."""
+        limits_s = (min(0.2 * 1.3**attempt, 8) for attempt in itertools.count())
+
+        def is_shown() -> bool:
+            short = f"--command-timeout={next(limits_s):.3f}s"  # the member does not answer clients yet
+            summary = json.loads(self.ctl("status", "-w", "json", short).stdout)
+            found = [each["catch_up"] for each in summary["members"] if each["catch_up"]]
+            if [each["kind"] for each in found] != [kind] or not found[0]["seconds_left"] or not found[0]["percent"]:
+                return False
+            self.assertEqual(summary["health"], "degraded")
+            return bool(re.search(rf"{text}: \d+% of \d+ \w+, [\d.]+ \w+/s, about .* left\.", self.ctl("status", short).stdout))
+
+        wait_until(is_shown, HANG_LIMIT_S, f"status to report that {text}")
+
+    def expect_none(self) -> None:
+        self.expect("ok", {})
+        self.assertEqual({each["catch_up"] for each in json.loads(self.ctl("status", "-w", "json").stdout)["members"]}, {None})
+
+    def test_voter_that_fetches_a_snapshot(self) -> None:
+        cluster = self.cluster(3, flags=(*SHORT_LOG, self.LIMIT))
+        first, second, late = cluster.members
+        late.kill()
+        self.fill(first)
+        late.start()
+        self.expect_progress("snapshot", "m2 is catching up from a snapshot")
+        self.expect("warning", {"lag": "m2 is catching up", "tolerance": "2 of 3 voting members work"})
+        for member in (first, second):
+            member.kill()
+            member.cluster_flags = [flag for flag in member.cluster_flags if flag != self.LIMIT]
+            member.start()
+        self.expect_none()
+
+    def test_new_read_replica(self) -> None:
+        nodes = self.enterContext(Nodes(2, size=1, flags=(*SHORT_LOG, self.LIMIT)))
+        nodes.form()
+        self.environment["ETCDCTL_ENDPOINTS"] = nodes[0].client_url
+        self.fill(nodes[0])
+        nodes[1].set_flag("--replica")
+        nodes[1].start()
+        self.expect_progress("snapshot", "is catching up from a snapshot")
+
+    def test_repair_of_a_lost_store(self) -> None:
+        cluster = self.cluster(3, flags=(*SHORT_LOG, self.LIMIT))
+        lost = cluster.members[2]
+        self.fill(lost)
+        lost.terminate()
+        shutil.rmtree(f"{lost.data_dir}/member/db")
+        lost.start()
+        self.expect_progress("repair", "m2 is being repaired from a snapshot")
+
+    def test_voter_that_receives_a_long_stretch_of_log(self) -> None:
+        cluster = self.cluster(3, links=True)
+        first, second, late = cluster.members
+        late.kill()
+        self.fill(first)
+        for member in (first, second):
+            cluster.faults.slow(member, late, 1 << 20)
+        late.start()
+        self.expect_progress("log", "m2 is catching up from the log")
+        cluster.faults.heal()
+        self.expect_none()
 
 
 class SecurityTest(DoctorTest):
