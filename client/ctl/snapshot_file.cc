@@ -23,6 +23,7 @@ namespace {
 
 constexpr std::size_t kDigestBytes = 32;
 constexpr std::uint64_t kSectorBytes = 512;  // the data before the digest fills whole ones
+constexpr std::uint64_t kWriteBackBytes = 2 << 20;
 
 // Returns a descriptor of standard output, and redirects standard output to standard error.
 int TakeStandardOutput() {
@@ -118,6 +119,11 @@ void SnapshotFile::Fail(std::string_view what) const {
 void SnapshotFile::Write(std::string_view bytes) {
   if (bytes.empty()) return;
   if (gzfwrite(bytes.data(), 1, bytes.size(), output_.get()) != bytes.size()) Fail("write");
+  // A member on the same disk would otherwise wait for the whole file during the final sync.
+  // That sync also reports the errors of this call.
+  if (size_ % kWriteBackBytes + bytes.size() >= kWriteBackBytes) {
+    sync_file_range(fd_, 0, 0, SYNC_FILE_RANGE_WRITE);
+  }
   size_ += bytes.size();
   tail_.append(bytes);
   const std::size_t data = tail_.size() - std::min(tail_.size(), kDigestBytes);
