@@ -53,8 +53,9 @@ class HistoryLoader {
  private:
   absl::Status Open(std::optional<RowSorter>& sorter, size_t memory_bytes) {
     absl::StatusOr<std::unique_ptr<File>> file = loader_.NewScratchFile();
-    if (file.ok()) sorter.emplace(*std::move(file), memory_bytes);
-    return file.status();
+    if (!file.ok()) return file.status();
+    sorter.emplace(*std::move(file), memory_bytes);
+    return absl::OkStatus();
   }
 
   // Hands the rows so far to the second thread. Returns the loader's error for the earlier ones.

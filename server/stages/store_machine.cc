@@ -123,8 +123,9 @@ class IncomingEngine : public IncomingSnapshot {
   absl::Status Commit() override {
     if (absl::Status status = home_->Adopt(); !status.ok()) return status;
     absl::StatusOr<std::unique_ptr<kv::Engine>> engine = home_->Open();
-    if (engine.ok()) engine_ = *std::move(engine);
-    return engine.status();
+    if (!engine.ok()) return engine.status();
+    engine_ = *std::move(engine);
+    return absl::OkStatus();
   }
 
   void Activate(const raft::LogStart& start) override { installed_(start, std::move(engine_)); }
