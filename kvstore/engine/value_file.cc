@@ -151,7 +151,10 @@ absl::Status ValueFileWriter::Write(std::string_view bytes) {
   });
   if (!status.ok()) return status;
   written_ += bytes.size();
-  return write_back_.OnWritten(*file_, written_);
+  const uint64_t started = write_back_.started();
+  status = write_back_.OnWritten(*file_, written_);
+  if (write_back_.started() > started) written_back_ = started;  // the new part is on its way
+  return status;
 }
 
 ValueFileReader::ValueFileReader(std::unique_ptr<File> file, std::string path,

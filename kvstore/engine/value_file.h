@@ -49,8 +49,8 @@ class ValueFileWriter {
   absl::Status Finish();
 
   const ValueFileInfo& info() const { return info_; }
-  // Returns how many bytes were handed to the disk so far.
-  uint64_t written_back() const { return write_back_.started(); }
+  // Returns how many bytes the disk has taken so far.
+  uint64_t written_back() const { return written_back_; }
 
  private:
   absl::Status Append(std::string_view bytes);
@@ -68,6 +68,7 @@ class ValueFileWriter {
   std::string directory_;
   size_t block_begin_ = 0;  // in index_
   uint64_t written_ = 0;
+  uint64_t written_back_ = 0;
   SteadyWriteBack write_back_;
 };
 
