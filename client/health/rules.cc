@@ -123,6 +123,9 @@ Check CheckTolerance(const Cluster& cluster, const Quorum& quorum) {
     return member.votes && member.leader != 0 && !member.is_stalled && member.catch_up &&
            member.catch_up->kind != CatchUp::Kind::kRepair;
   });
+  const int64_t joining = std::ranges::count_if(cluster.members, [](const Member& member) {
+    return !member.votes && !member.is_replica && member.catch_up;
+  });
   const int64_t working = quorum.following - catching_up;
   const int64_t tolerated = std::max<int64_t>(working - quorum.needed, 0);
   std::string summary =
@@ -139,14 +142,17 @@ Check CheckTolerance(const Cluster& cluster, const Quorum& quorum) {
                            working, quorum.voters, quorum.needed),
                quorum.following < quorum.voters
                    ? "Repair the failed members before you restart or remove another one."
-               : catching_up > 0 ? "Wait until all have caught up before you restart or remove one."
-                                 : "Add a third voting member.");
+               : catching_up + joining > 0
+                   ? "Wait until all have caught up before you restart or remove one."
+                   : "Add a third voting member.");
   }
   if (quorum.voters < cluster.target_size) {
     AddFinding(check, kNotice, "",
                fmt::format("The cluster has {}, and its target size is {}.",
                            Counted(quorum.voters, "voting member"), cluster.target_size),
-               "Start more nodes with the same --join, or run `conclavectl cluster resize`.");
+               quorum.voters + joining >= cluster.target_size
+                   ? "Wait until the new members have caught up."
+                   : "Start more nodes with the same --join, or run `conclavectl cluster resize`.");
   }
   return check;
 }

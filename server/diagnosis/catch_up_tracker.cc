@@ -59,7 +59,8 @@ std::vector<CatchUpProgress> CatchUpTracker::Update(Instant now, const raft::Cor
     const ProgressEstimate estimate =
         follower.estimator.Update(now, peer.match.value() - follower.from.value(),
                                   raft.commit.value() - follower.from.value());
-    if (estimate.per_second > 0) {
+    if (std::exchange(follower.match, peer.match) < peer.match) follower.advanced_at = now;
+    if (estimate.per_second > 0 && now - follower.advanced_at < behind_after_ / 2) {
       found.push_back(CatchUpMessage(peer.id, CatchUpProgress::LOG, estimate));
     }
   }

@@ -32,6 +32,8 @@ class CatchUpTracker {
  private:
   struct Follower {
     raft::LogIndex from;  // the end of its log when it was first found behind
+    raft::LogIndex match = from;
+    Instant advanced_at = {};
     ProgressEstimator estimator = {};
   };
 

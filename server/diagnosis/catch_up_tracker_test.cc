@@ -45,6 +45,13 @@ TEST_F(CatchUpTrackerTest, ReportsALongStretchOfLogWhileTheFollowerReceivesIt) {
   EXPECT_THAT(Pass(4, 10, 110), testing::IsEmpty());
 }
 
+TEST_F(CatchUpTrackerTest, DropsAFollowerThatStopsButNotOneThatPauses) {
+  Pass(60, 10, 0);
+  ASSERT_EQ(Pass(2, 10, 110).size(), 1U);
+  EXPECT_EQ(Pass(2, 10, 0).size(), 1U);
+  EXPECT_THAT(Pass(1, 10, 0), testing::IsEmpty());
+}
+
 TEST_F(CatchUpTrackerTest, IgnoresAFollowerThatStaysAFewSecondsBehind) {
   Pass(4, 1000, 0);
   for (int i = 0; i < 60; ++i) EXPECT_THAT(Pass(1, 1000, 1000), testing::IsEmpty());

@@ -240,6 +240,14 @@ TEST(DiagnosisTest, AVoterThatCatchesUpDegradesTheClusterAndCannotCoverAFailure)
   EXPECT_THAT(Found(facts), ElementsAre("members", "tolerance", "lag"));
 }
 
+TEST(DiagnosisTest, AdvisesWaitingForALearnerThatCatchesUp) {
+  ClusterFacts facts = Healthy(3);
+  facts.members[2].votes = false;
+  EXPECT_EQ(CheckOf(facts, "tolerance").findings(0).remedy(), "Add a third voting member.");
+  AddSnapshotOf(3, facts.members[2]);
+  EXPECT_THAT(CheckOf(facts, "tolerance").findings(0).remedy(), testing::StartsWith("Wait"));
+}
+
 TEST(DiagnosisTest, AReplicaThatCatchesUpLeavesTheTolerance) {
   ClusterFacts facts = Healthy(3, 1);
   AddSnapshotOf(4, facts.members[3]);
