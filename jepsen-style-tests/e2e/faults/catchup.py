@@ -4,7 +4,7 @@ One of three members is stopped, the others take --mebibytes of values and let g
 started again; all its connections to and from the others go through forwarders, which cut them --cuts times, each time
 when another equal part of the state has come through. It must go on where it was: no attempt given up, and hardly more
 bytes through the forwarders than the state has. Then it must answer a linearizable read, hold every acknowledged write
-and be equal to the others by HashKV. It must store each large value once, although the snapshot has it twice. The puts' 99th percentile before and meanwhile is printed; with --strict it may at
+and be equal to the others by HashKV. It must store each large value once. The puts' 99th percentile before and meanwhile is printed; with --strict it may at
 most double. On one disk, what the member writes holds up the others' logs, which members do not do to each other:
 --late-dir gives it another one.
 
@@ -119,8 +119,7 @@ class CatchupTest(CrashTest):
     def catch_up(self, cuts: int) -> tuple[tuple[int, int], Transfer]:
         """Starts the late member and returns once it serves; begin and end, and what came of it."""
         late, line = self._cluster.late, self._cluster.line
-        # A snapshot has each value in the latest state and in history, and the store has a large one once.
-        size = 2 * rpc.status_or_none(self._cluster.leader().client_address).dbSize
+        size = rpc.status_or_none(self._cluster.leader().client_address).dbSize
         fence = b"%d" % size
         with rpc.Connection(self._cluster.leader().client_address) as connection:
             connection.call("KV.Put", key=b"fence", value=fence)
