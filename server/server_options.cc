@@ -55,8 +55,6 @@ ApiOptions ApiOptionsOf(const ServerConfig& config) {
   options.ranges.budget.bytes =
       MemoryFlagOf(config, "range-memory-bytes", config.range_memory_bytes);
   options.snapshots.bytes_per_second = static_cast<uint64_t>(config.snapshot_send_bytes_per_second);
-  // On a busy machine each piece waits for three threads. Small ones keep a limited rate even.
-  if (options.snapshots.bytes_per_second == 0) options.snapshots.piece_bytes = 1 << 20;
   return options;
 }
 

@@ -25,6 +25,9 @@ constexpr Duration kFetchingFor = Seconds(1);  // after a request
 
 // A larger chunk delays the other messages on its link, so it should take at most about a second.
 constexpr Duration kQuickChunk = Milliseconds(500);
+// A chunk should occupy a narrow link for at most twice this time, because the heartbeats to other
+// members may wait behind it.
+constexpr Duration kShortOnLink = Milliseconds(150);
 
 absl::Status SessionIsOver() { return absl::NotFoundError("unknown snapshot session"); }
 
@@ -113,6 +116,7 @@ absl::StatusOr<SnapshotSource::Session*> SnapshotSource::FindOrBegin(
   session.view = machine_->ReadSnapshot();
   session.view->SetEncoding(request.encoding);
   session.total_bytes = session.view->SizeBytes();
+  session.chunk_bytes = ChunkBytesMin();
   observer_.log(fmt::format("member {} is fetching a snapshot as of entry {}, about {} bytes",
                             HexId(request.member), session.start.index.value(),
                             session.total_bytes));
@@ -138,19 +142,33 @@ absl::StatusOr<raft::LogStart> SnapshotSource::Position() const {
 
 // ---- Reading, in the background. ----
 
-Instant SnapshotSource::ReserveRate() {
+Instant SnapshotSource::ReserveRate(size_t bytes) {
   const Instant now = lane_->Now();
-  return std::max(pace_.Reserve(options_.chunk_bytes, now),
-                  limit_.Reserve(options_.chunk_bytes, options_.bytes_per_second, now));
+  return std::max(pace_.Reserve(bytes, now), limit_.Reserve(bytes, options_.bytes_per_second, now));
+}
+
+size_t SnapshotSource::ChunkBytesMin() const {
+  return std::min(options_.chunk_bytes_min, options_.chunk_bytes);
 }
 
 void SnapshotSource::ChooseChunkSize(Session& session, bool hurries) const {
-  const Duration round = lane_->Now() - std::exchange(session.last_read, lane_->Now());
+  const std::optional<Instant> answered = std::exchange(session.answered, std::nullopt);
+  if (!answered) return;
+  const Duration round = lane_->Now() - *answered;
   size_t bytes = session.chunk_bytes;
-  if (round < kQuickChunk) bytes *= 2;
-  if (!hurries || round > 2 * kQuickChunk) bytes = 0;
-  session.chunk_bytes =
-      std::max(options_.chunk_bytes, std::min(bytes, options_.hurried_chunk_bytes_max));
+  if (hurries) {
+    if (round < kQuickChunk) bytes *= 2;
+    if (round > 2 * kQuickChunk) bytes = 0;
+    session.chunk_bytes =
+        std::max(options_.chunk_bytes, std::min(bytes, options_.hurried_chunk_bytes_max));
+    return;
+  }
+  // The round of a smallest chunk is due to distance or to other traffic, and both can change.
+  session.base_round = bytes == ChunkBytesMin() ? round : std::min(session.base_round, round);
+  const Duration on_link = round - session.base_round;
+  if (on_link < kShortOnLink) bytes *= 2;
+  if (on_link > 2 * kShortOnLink) bytes /= 2;
+  session.chunk_bytes = std::clamp(bytes, ChunkBytesMin(), options_.chunk_bytes);
 }
 
 void SnapshotSource::ReadSoon(raft::NodeId member, Session& session) {
@@ -164,7 +182,9 @@ void SnapshotSource::ReadSoon(raft::NodeId member, Session& session) {
   const bool yields =
       observer_.is_read_replica(member) && std::ranges::any_of(sessions_, is_fetching_voter);
   ChooseChunkSize(session, hurries && !yields);
-  const Instant at = yields ? now + kReplicaChunkPause : hurries ? now : ReserveRate();
+  session.is_paced = !yields && !hurries;
+  const Instant unpaced = yields ? now + kReplicaChunkPause : now;
+  const Instant at = session.is_paced ? ReserveRate(session.chunk_bytes) : unpaced;
   if (at <= lane_->Now()) return StartRead(member, session.id);
   SIM_REACHED("snapshot.source.rate_limited");
   lane_->RunAt(at, [this, alive = alive_, member, id = session.id] {
@@ -203,6 +223,11 @@ void SnapshotSource::OnRead(raft::NodeId member, uint64_t id, const std::string&
   if (SEEDED_BUG(kSnapshotPositionLate)) session->start = Position().value_or(session->start);
   stats_.bytes += chunk.size();
   session->sent_bytes += chunk.size();
+  session->answered = lane_->Now();
+  // A chunk ends with a whole row, which can be larger than the chunk was meant to be.
+  if (session->is_paced && chunk.size() > session->chunk_bytes) {
+    ReserveRate(chunk.size() - session->chunk_bytes);
+  }
   PeerCalls::Answer answer = std::move(session->question->answer);
   session->question.reset();
   answer(EncodeSnapshotChunkAnswer(

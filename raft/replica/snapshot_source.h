@@ -27,6 +27,8 @@ namespace conclave::server {
 
 struct SnapshotSourceOptions {
   size_t chunk_bytes = 512 << 10;
+  // Chunks start at this size, and stay below chunk_bytes on a narrow link.
+  size_t chunk_bytes_min = 32 << 10;
   // One chunk travels per round trip, which a distant member's log would outgrow. So the chunks of
   // a session that hurries double up to this size, while each arrives quickly.
   size_t hurried_chunk_bytes_max = 0;
@@ -106,8 +108,10 @@ class SnapshotSource {
     uint64_t sent_bytes = 0;
     Instant begun;
     Instant used;
-    Instant last_read;       // when the previous chunk was requested
+    std::optional<Instant> answered;  // until the next request
+    Duration base_round{};   // from an answer to the next request, whatever the chunk's size
     size_t chunk_bytes = 0;  // of the present chunk
+    bool is_paced = false;   // the present chunk counts toward the rate
     // Null once the member holds the state, and needs but the log.
     std::shared_ptr<OutgoingSnapshot> view;
     // The member's log has been further from the start: it replaces a state that is wrong
@@ -133,8 +137,9 @@ class SnapshotSource {
   // Returns the limit for a session that has sent nothing.
   uint64_t HeldBackBytesMax(const Session& session) const;
   bool HoldsBackTooMuch(const Session& session) const;
-  // When a chunk more may leave.
-  Instant ReserveRate();
+  // Returns when so many more bytes may leave.
+  Instant ReserveRate(size_t bytes);
+  size_t ChunkBytesMin() const;
   void ChooseChunkSize(Session& session, bool hurries) const;
   void ReadSoon(raft::NodeId member, Session& session);
   void StartRead(raft::NodeId member, uint64_t id);

@@ -9,6 +9,8 @@ namespace {
 constexpr size_t kAppendsMax = 1024;
 // A longer latency counts as this one, so that an outage does not become the usual latency.
 constexpr Duration kLatencyMax = Seconds(1);
+// A delay of this length matters even if writes are rare.
+constexpr Duration kNoticedDelay = Milliseconds(5);
 // After this time without a chunk, the next transfer starts at the first rate.
 constexpr Duration kIdleAfter = Seconds(10);
 
@@ -48,7 +50,8 @@ Instant TransferPace::Reserve(size_t bytes, Instant now) {
 // only because of the transfer, on average. A few writes may thus be delayed more than many.
 bool TransferPace::DelayedWrites(Duration length) const {
   const Duration usual = usual_ * window_.writes;
-  return window_.latencies - usual > std::max(usual / 4, length);
+  const Duration tolerated = std::min(length, kNoticedDelay * window_.writes);
+  return window_.latencies - usual > std::max(usual / 4, tolerated);
 }
 
 void TransferPace::EndWindowIfDue(Instant now) {

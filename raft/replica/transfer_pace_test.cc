@@ -87,6 +87,15 @@ TEST_F(TransferPaceTest, ASmallDelayOfRareWritesDoesNotHoldItBack) {
   EXPECT_GT(Run(Seconds(2)), 400u);
 }
 
+TEST_F(TransferPaceTest, ALargeDelayOfRareWritesHoldsItBack) {
+  between_writes_ = Milliseconds(30);
+  latency_ = [](uint64_t rate) { return Milliseconds(rate > 100 ? 20 : 1); };
+  Run(Seconds(2), /*transfers=*/false);
+  const uint64_t rate = Run(Seconds(10));
+  EXPECT_LT(rate, 100u);
+  EXPECT_GT(rate, 50u);
+}
+
 TEST_F(TransferPaceTest, ATransferNeverStops) {
   latency_ = [](uint64_t rate) { return Milliseconds(static_cast<int64_t>(1 + rate * rate / 10)); };
   Run(Seconds(2), /*transfers=*/false);

@@ -466,8 +466,10 @@ TEST_F(SlowSourceTest, KeepsToItsRate) {
   Received first = Ask({.member = kMember, .session = kSession});
   Advance(Duration::zero());
   ASSERT_TRUE(first->has_value());
+  const auto bytes = static_cast<int64_t>((**first)->chunk.size());
+  ASSERT_GT(bytes, 500) << "its last row exceeds the chunk, and counts too";
   Received second = Ask({.member = kMember, .session = kSession});
-  Advance(Milliseconds(499));
+  Advance(Milliseconds(bytes - 1));
   EXPECT_FALSE(second->has_value());
   Advance(Milliseconds(1));
   EXPECT_TRUE(second->has_value());
@@ -527,6 +529,42 @@ TEST_F(GrowingChunksTest, ANarrowLinkGetsSmallChunks) {
   EXPECT_LT(ChunkAfterRounds(Milliseconds(600)), 600u);
   ASSERT_GT(ChunkAfterRounds(Milliseconds(100)), 2000u);
   EXPECT_LT(ChunkAfterRounds(Seconds(2)), 600u);
+}
+
+class NarrowLinkTest : public SnapshotSourceTest {
+ protected:
+  NarrowLinkTest() : SnapshotSourceTest({.chunk_bytes = 2400, .chunk_bytes_min = 150}) {}
+
+  // Returns the size of the largest of several chunks.
+  size_t LargestChunk(Duration distance, Duration per_byte) {
+    size_t largest = 0;
+    for (int i = 0; i < 8; ++i) {
+      const size_t bytes = AskNow({.member = kMember, .session = 7})->chunk.size();
+      largest = std::max(largest, bytes);
+      Advance(distance + per_byte * static_cast<int64_t>(bytes));
+    }
+    return largest;
+  }
+};
+
+TEST_F(NarrowLinkTest, NoChunkOccupiesItForLong) {
+  EXPECT_LT(LargestChunk(Milliseconds(1), Milliseconds(1)), 500u);
+}
+
+TEST_F(NarrowLinkTest, AWideButDistantLinkGetsFullChunks) {
+  EXPECT_GE(LargestChunk(Milliseconds(600), Duration::zero()), 2400u);
+}
+
+TEST_F(NarrowLinkTest, ChunksRecoverWhenALinkOnlyBecomesDistant) {
+  LargestChunk(Milliseconds(1), Duration::zero());
+  LargestChunk(Milliseconds(600), Duration::zero());
+  EXPECT_GE(LargestChunk(Milliseconds(600), Duration::zero()), 2400u);
+}
+
+TEST_F(NarrowLinkTest, ChunksShrinkWhenALinkBecomesNarrow) {
+  ASSERT_GE(LargestChunk(Milliseconds(1), Duration::zero()), 2400u);
+  LargestChunk(Milliseconds(1), Milliseconds(1));
+  EXPECT_LT(LargestChunk(Milliseconds(1), Milliseconds(1)), 500u);
 }
 
 class SnapshotFloorTest : public SnapshotSourceTest {

@@ -116,7 +116,7 @@ class SnapshotReply : public PacedAnswer {
         [this, still = alive(), piece](const absl::Status& status) {
           if (!*still || view_ == nullptr) return;
           if (status.ok()) return OnRead(*piece);
-          Rest();  // too many read behind: later
+          Rest(snapshots().piece_bytes);  // too many read behind: later
         });
   }
 
@@ -126,15 +126,19 @@ class SnapshotReply : public PacedAnswer {
     absl::Status allowed = ReauthorizeUser(context(), call());
     if (allowed.ok()) allowed = context().node->store().auth().CheckRoot(call().principal());
     if (!allowed.ok()) return End(allowed);
-    for (std::string& message : piece->messages) SendMessage(std::move(message));
+    size_t bytes = 0;
+    for (std::string& message : piece->messages) {
+      bytes += message.size();
+      SendMessage(std::move(message));
+    }
     if (piece->last) return End(absl::OkStatus());
-    Rest();
+    // A large value exceeds a piece, and a piece that only skips rows still costs its reading.
+    Rest(std::max(bytes, snapshots().piece_bytes));
   }
 
-  // Goes on when it is time for the next piece.
-  void Rest() {
+  // Continues when the rate allows another piece after one of `bytes`.
+  void Rest(size_t bytes) {
     Executor* const lane = context().node->lane();
-    const size_t bytes = snapshots().piece_bytes;
     const Instant at = std::max(context().node->transfer_pace().Reserve(bytes, lane->Now()),
                                 limit_.Reserve(bytes, snapshots().bytes_per_second, lane->Now()));
     lane->RunAt(at, [this, still = alive()] {

@@ -124,6 +124,18 @@ TEST_F(SnapshotServiceTest, AClientThatTakesForEverIsGivenUp) {
   EXPECT_FALSE(call->abandoned());
 }
 
+TEST(LargeSnapshotTest, ValuesThatExceedAPieceKeepToTheRate) {
+  ApiOptions options;
+  options.snapshots.bytes_per_second = 1 << 20;
+  TestApi api(1, options);
+  for (int i = 0; i < 8; ++i) api.Put(std::to_string(i), std::string(1 << 20, 'v'));
+  const auto call = api.Start(0, kSnapshot);
+  api.Run(Seconds(5));
+  EXPECT_FALSE(call->status().has_value());
+  api.Run(Seconds(10));
+  EXPECT_EQ(call->status(), absl::OkStatus());
+}
+
 // 8 MiB add a 64th to the time limit.
 TEST(LargeSnapshotTest, AClientHasMoreTimeForALargerStore) {
   ApiOptions options;
