@@ -179,15 +179,9 @@ void KeyTotals::Split(Buckets::iterator bucket, VisitKeys keys, WriteBatch& batc
   // The end is fixed before new starts come in.
   const KeySpan span = SpanOf(bucket);
   std::vector<std::pair<std::string, Totals>> parts = {{bucket->first, {}}};
-  std::string last;  // of a full part
   keys(span, [&](std::string_view key, int64_t bytes) {
-    if (parts.back().second.keys == kSplitInto) {
-      // Each put searches the starts, and a short one needs no memory of its own.
-      const auto differs = std::ranges::mismatch(key, last).in1;
-      parts.emplace_back(key.substr(0, differs - key.begin() + 1), Totals());
-    }
+    if (parts.back().second.keys == kSplitInto) parts.emplace_back(key, Totals());
     parts.back().second += {1, bytes};
-    if (parts.back().second.keys == kSplitInto) last = key;
   });
   Totals seen;
   for (const auto& [start, totals] : parts) seen += totals;
