@@ -332,7 +332,7 @@ TEST(LargeValuesTest, TheBufferFillsOnlyAsFastAsTheDiskTakesTheValues) {
   std::atomic<bool> woken = false;
   TestStore store(EngineKind::kLevelDb, {}, LargeValueOptions());
   store.disk().SetFault([&](Operation operation, const std::string& path) {
-    if (operation == Operation::kWriteBack && path.ends_with(".values") && ++waiting <= 3) {
+    if (operation == Operation::kWriteBack && path.ends_with(".values") && ++waiting <= 2) {
       parts.acquire();
     }
     return absl::OkStatus();
@@ -342,7 +342,8 @@ TEST(LargeValuesTest, TheBufferFillsOnlyAsFastAsTheDiskTakesTheValues) {
   int64_t revision = store->revision();
   const auto write = [&] { store.engine().Write(EventBatch(++revision, 100 << 10)); };
   for (int i = 0; i < 41; ++i) write();
-  for (int part = 1; part <= 3; ++part) {
+  // The flush waits for a part once it has written the next one, and for the last two at its end.
+  for (int part = 1; part <= 2; ++part) {
     EXPECT_TRUE(Eventually([&] { return waiting == part; }));
     EXPECT_EQ(woken.exchange(false), part > 1);
     int writes = 0;

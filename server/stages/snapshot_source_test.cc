@@ -307,6 +307,7 @@ TEST_F(SnapshotSourceTest, QuestionThatIsRepeatedTakesTheAnswer) {
   EXPECT_TRUE(absl::IsUnavailable((*first)->status()));
   Advance(Milliseconds(1));
   EXPECT_TRUE((*again)->ok());
+  Advance(Milliseconds(1));  // so that the rate lets the next read begin at once
   Received other = Ask({.member = kMember, .session = session, .after_key = "k"});
   Received last = Ask({.member = kMember, .session = session, .after_key = "m"});
   Advance(Milliseconds(1));
@@ -533,6 +534,9 @@ TEST_F(GrowingChunksTest, ANarrowLinkGetsSmallChunks) {
 
 class NarrowLinkTest : public SnapshotSourceTest {
  protected:
+  // The time of a byte. A full chunk takes 1.2 s, and one of 800 bytes 0.4 s.
+  static constexpr Duration kNarrow = std::chrono::microseconds(500);
+
   NarrowLinkTest() : SnapshotSourceTest({.chunk_bytes = 2400, .chunk_bytes_min = 150}) {}
 
   // Returns the size of the largest of several chunks.
@@ -548,7 +552,7 @@ class NarrowLinkTest : public SnapshotSourceTest {
 };
 
 TEST_F(NarrowLinkTest, NoChunkOccupiesItForLong) {
-  EXPECT_LT(LargestChunk(Milliseconds(1), Milliseconds(1)), 500u);
+  EXPECT_LT(LargestChunk(Milliseconds(1), kNarrow), 800u);
 }
 
 TEST_F(NarrowLinkTest, AWideButDistantLinkGetsFullChunks) {
@@ -563,8 +567,8 @@ TEST_F(NarrowLinkTest, ChunksRecoverWhenALinkOnlyBecomesDistant) {
 
 TEST_F(NarrowLinkTest, ChunksShrinkWhenALinkBecomesNarrow) {
   ASSERT_GE(LargestChunk(Milliseconds(1), Duration::zero()), 2400u);
-  LargestChunk(Milliseconds(1), Milliseconds(1));
-  EXPECT_LT(LargestChunk(Milliseconds(1), Milliseconds(1)), 500u);
+  LargestChunk(Milliseconds(1), kNarrow);
+  EXPECT_LT(LargestChunk(Milliseconds(1), kNarrow), 800u);
 }
 
 class SnapshotFloorTest : public SnapshotSourceTest {
