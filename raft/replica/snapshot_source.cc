@@ -166,8 +166,10 @@ void SnapshotSource::ChooseChunkSize(Session& session, bool hurries) const {
   // The round of a smallest chunk is due to distance or to other traffic, and both can change.
   session.base_round = bytes == ChunkBytesMin() ? round : std::min(session.base_round, round);
   const Duration on_link = round - session.base_round;
-  if (on_link < kShortOnLink) bytes *= 2;
-  if (on_link > 2 * kShortOnLink) bytes /= 2;
+  // A distant link idles for the base round, so it needs longer chunks.
+  const Duration allowed = std::max(kShortOnLink, 2 * session.base_round);
+  if (on_link < allowed) bytes *= 2;
+  if (on_link > 2 * allowed) bytes /= 2;
   session.chunk_bytes = std::clamp(bytes, ChunkBytesMin(), options_.chunk_bytes);
 }
 

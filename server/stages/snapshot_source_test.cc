@@ -559,6 +559,10 @@ TEST_F(NarrowLinkTest, AWideButDistantLinkGetsFullChunks) {
   EXPECT_GE(LargestChunk(Milliseconds(600), Duration::zero()), 2400u);
 }
 
+TEST_F(NarrowLinkTest, ANarrowAndDistantLinkGetsFullChunks) {
+  EXPECT_GE(LargestChunk(Milliseconds(300), kNarrow), 2400u);
+}
+
 TEST_F(NarrowLinkTest, ChunksRecoverWhenALinkOnlyBecomesDistant) {
   LargestChunk(Milliseconds(1), Duration::zero());
   LargestChunk(Milliseconds(600), Duration::zero());
