@@ -1,4 +1,5 @@
-cmake_minimum_required(VERSION 3.25)
+# The minimum is the CMake of Debian 12, on which a build needs no other source of packages.
+cmake_minimum_required(VERSION 3.25...4.4)
 
 # The Helm chart holds the version of the whole project.
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS packaging/helm/Chart.yaml)

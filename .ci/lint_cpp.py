@@ -23,6 +23,7 @@ import lint_memory
 
 BUILD = pathlib.Path("build/lint")
 CLANG_TIDY = "clang-tidy-16"
+TIDY_SPELLINGS = {"-std=c++23": "-std=c++2b"}
 PUBLIC_HEADERS = ("client/include/", "raft/include/")  # an #include leaves these folders out
 # A file can stop compiling alone without a change of its own: by a header, or by a flag. Compiling all files takes hours.
 OLDEST_PER_RUN = 100
@@ -144,7 +145,8 @@ def tidy_unit(records: lint_memory.Records, paths: set[str], unit: Unit) -> Resu
         if records.has(before):
             return covered, ""
         options = ["--quiet", f"--config-file={lint_baseline.CHECKS}", f"--header-filter=/({'|'.join(map(re.escape, sorted(covered)))})$"]
-        status, output = run([CLANG_TIDY, *options, joined.name, "--", *command[1:]])
+        arguments = [TIDY_SPELLINGS.get(word, word) for word in command[1:]]
+        status, output = run([CLANG_TIDY, *options, joined.name, "--", *arguments])
     findings = COUNTS.sub("", output).strip() or (f"{CLANG_TIDY} exited with status {status} on {sources[0]}" if status != 0 else "")
     if not files and not findings:
         findings = f"{command[0]} cannot list the includes of {sources[0]}"

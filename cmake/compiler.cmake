@@ -9,9 +9,10 @@ option(CONCLAVE_OPTIMISE_TOOLS "Optimise all programs, not only the server's req
 option(CONCLAVE_COVERAGE "Count the runs of each line, for scripts/coverage. Needs Clang" OFF)
 option(CONCLAVE_MOLD "Link with mold where it is installed" OFF)
 
-set(CMAKE_CXX_STANDARD 20)
+set(CMAKE_CXX_STANDARD 23)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)  # there are none, and scanning disables unity builds
 set(CMAKE_RUNTIME_OUTPUT_DIRECTORY "${CMAKE_BINARY_DIR}/bin")
 
 # Our own CHECK is on in every build; -DNDEBUG would only hide assertions of the libraries' headers. Link-time optimisation

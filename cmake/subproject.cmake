@@ -2,9 +2,10 @@
 # the older conclave_client, each built only when something links it. All that is set here stays here: the program keeps its warnings, its
 # language level and its output folders, and the libraries that it has brought itself are used.
 
-set(CMAKE_CXX_STANDARD 20)
+set(CMAKE_CXX_STANDARD 23)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)  # there are none, and scanning disables unity builds
 if(NOT DEFINED CMAKE_POSITION_INDEPENDENT_CODE)
   set(CMAKE_POSITION_INDEPENDENT_CODE ON)  # it may end up in a shared library
 endif()

@@ -4,7 +4,7 @@ project(current_libraries LANGUAGES CXX)
 
 add_subdirectory(../example_subproject example)
 FetchContent_GetProperties(conclave SOURCE_DIR source)
-set(CMAKE_CXX_STANDARD 20)
+set(CMAKE_CXX_STANDARD 23)
 set(CMAKE_UNITY_BUILD ON)
 set(CMAKE_UNITY_BUILD_BATCH_SIZE 0)
 
