@@ -84,6 +84,7 @@ void SnapshotFetcher::Begin(const raft::SnapshotWanted& wanted) {
   ++session_;
   start_.reset();
   last_key_.clear();
+  slices_.clear();
   heard_at_ = lane_->Now();
   stats_.bytes_now = stats_.bytes_total = 0;
   incoming_ = machine_->ReceiveSnapshot();
@@ -104,7 +105,8 @@ void SnapshotFetcher::Ask() {
                                .session = session_,
                                .at_least = at_least_,
                                .after_key = last_key_,
-                               .encoding = encoding_};
+                               .encoding = encoding_,
+                               .received_bytes = slices_.size()};
   const PeerMethod method =
       encoding_ == 0 ? PeerMethod::kSnapshotChunk : PeerMethod::kEncodedSnapshotChunk;
   peers_->CallPeer(source_, method, EncodeSnapshotChunkRequest(request), options_.call_timeout,
@@ -121,7 +123,14 @@ void SnapshotFetcher::AskLater() {
 
 void SnapshotFetcher::OnAnswer(absl::StatusOr<std::string> answer) {
   if (!answer.ok()) return OnCallFailed(answer.status());
-  absl::StatusOr<SnapshotChunkAnswer> chunk = DecodeSnapshotChunkAnswer(*answer);
+  std::string_view bytes = *answer;
+  const absl::StatusOr<SlicePosition> slice =
+      encoding_ == 0 ? SlicePosition() : TakeSlicePosition(bytes);
+  if (!slice.ok()) return GiveUp(MessageOf(slice.status()));
+  if (slice->offset != 0 && slice->offset != slices_.size()) {
+    return GiveUp("received a slice of a snapshot chunk out of order");
+  }
+  absl::StatusOr<SnapshotChunkAnswer> chunk = DecodeSnapshotChunkAnswer(bytes);
   if (!chunk.ok()) return GiveUp(MessageOf(chunk.status()));
   if (!start_) {
     start_ = std::move(chunk->start);
@@ -130,7 +139,13 @@ void SnapshotFetcher::OnAnswer(absl::StatusOr<std::string> answer) {
   heard_at_ = lane_->Now();
   stats_.bytes += chunk->chunk.size();
   stats_.bytes_now += chunk->chunk.size();
-  Write(std::move(chunk->chunk));
+  if (slice->offset == 0) {
+    slices_ = std::move(chunk->chunk);
+  } else {
+    slices_.append(chunk->chunk);
+  }
+  if (!slice->is_last) return Ask();
+  Write(std::exchange(slices_, {}));
 }
 
 void SnapshotFetcher::OnCallFailed(const absl::Status& why) {

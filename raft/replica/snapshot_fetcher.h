@@ -119,6 +119,7 @@ class SnapshotFetcher {
   raft::LogIndex at_least_;
   std::optional<raft::LogStart> start_;  // once the source has said it
   std::string last_key_;                 // written
+  std::string slices_;                   // of the chunk after it
   raft::NodeId offered_by_;
   Instant wanted_at_;  // for the last time
   Instant heard_at_;   // the source, or when it was first asked

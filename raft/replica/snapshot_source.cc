@@ -27,7 +27,11 @@ constexpr Duration kFetchingFor = Seconds(1);  // after a request
 constexpr Duration kQuickChunk = Milliseconds(500);
 // A chunk should occupy a narrow link for at most twice this time, because the heartbeats to other
 // members may wait behind it.
-constexpr Duration kShortOnLink = Milliseconds(150);
+constexpr Duration kShortOnLink = Milliseconds(30);
+// A narrow link delays every round, and a busy machine only some.
+constexpr int kSlowRoundsMax = 3;
+
+bool IsSentWhole(size_t bytes, size_t chunk_bytes) { return bytes <= 2 * chunk_bytes; }
 
 absl::Status SessionIsOver() { return absl::NotFoundError("unknown snapshot session"); }
 
@@ -72,7 +76,8 @@ void SnapshotSource::Answer(std::string_view request, PeerCalls::Answer answer, 
     SIM_REACHED("snapshot.source.asked_again");
     session.question->answer(absl::UnavailableError("superseded by a newer request"));
   }
-  session.question = Question{asked->after_key, std::move(answer)};
+  session.question = Question{asked->after_key, std::move(answer),
+                              has_encoding ? std::optional(asked->received_bytes) : std::nullopt};
   if (!session.reading) ReadSoon(asked->member, session);
 }
 
@@ -169,7 +174,8 @@ void SnapshotSource::ChooseChunkSize(Session& session, bool hurries) const {
   // A distant link idles for the base round, so it needs longer chunks.
   const Duration allowed = std::max(kShortOnLink, 2 * session.base_round);
   if (on_link < allowed) bytes *= 2;
-  if (on_link > 2 * allowed) bytes /= 2;
+  session.slow_rounds = on_link > 2 * allowed ? session.slow_rounds + 1 : 0;
+  if (session.slow_rounds >= kSlowRoundsMax) bytes /= 2;
   session.chunk_bytes = std::clamp(bytes, ChunkBytesMin(), options_.chunk_bytes);
 }
 
@@ -197,6 +203,13 @@ void SnapshotSource::ReadSoon(raft::NodeId member, Session& session) {
 void SnapshotSource::StartRead(raft::NodeId member, uint64_t id) {
   Session* const session = Find(member, id);
   if (session == nullptr || session->view == nullptr) return;
+  const Question& question = *session->question;
+  if (question.received_bytes && session->sliced &&
+      session->sliced->after_key == question.after_key) {
+    session->reading = false;
+    return SendSlice(*session, *question.received_bytes);
+  }
+  session->sliced.reset();
   background_->Post([this, alive = alive_, lane = lane_, view = session->view, member, id,
                      after_key = session->question->after_key,
                      bytes = session->chunk_bytes]() mutable {
@@ -223,17 +236,35 @@ void SnapshotSource::OnRead(raft::NodeId member, uint64_t id, const std::string&
   if (!session->question) return;
   if (session->question->after_key != after_key) return ReadSoon(member, *session);
   if (SEEDED_BUG(kSnapshotPositionLate)) session->start = Position().value_or(session->start);
-  stats_.bytes += chunk.size();
-  session->sent_bytes += chunk.size();
-  session->answered = lane_->Now();
-  // A chunk ends with a whole row, which can be larger than the chunk was meant to be.
-  if (session->is_paced && chunk.size() > session->chunk_bytes) {
-    ReserveRate(chunk.size() - session->chunk_bytes);
+  if (!session->question->received_bytes || IsSentWhole(chunk.size(), session->chunk_bytes)) {
+    return Send(*session, std::move(chunk), {});
   }
-  PeerCalls::Answer answer = std::move(session->question->answer);
-  session->question.reset();
-  answer(EncodeSnapshotChunkAnswer(
-      {.start = session->start, .total_bytes = session->total_bytes, .chunk = std::move(chunk)}));
+  SIM_REACHED("snapshot.source.sliced");
+  session->sliced = Chunk{after_key, std::move(chunk)};
+  SendSlice(*session, 0);
+}
+
+void SnapshotSource::SendSlice(Session& session, uint64_t offset) {
+  const std::string& chunk = session.sliced->bytes;
+  if (offset >= chunk.size()) offset = 0;
+  const bool is_last = IsSentWhole(chunk.size() - offset, session.chunk_bytes);
+  Send(session, chunk.substr(offset, is_last ? std::string::npos : session.chunk_bytes),
+       {.offset = offset, .is_last = is_last});
+}
+
+void SnapshotSource::Send(Session& session, std::string bytes, SlicePosition position) {
+  stats_.bytes += bytes.size();
+  session.sent_bytes += bytes.size();
+  session.used = lane_->Now();
+  session.answered = lane_->Now();
+  // A chunk ends with a whole row, which can be larger than the chunk was meant to be.
+  if (session.is_paced && bytes.size() > session.chunk_bytes) {
+    ReserveRate(bytes.size() - session.chunk_bytes);
+  }
+  Question question = *std::exchange(session.question, std::nullopt);
+  question.answer(EncodeSnapshotChunkAnswer(
+      {.start = session.start, .total_bytes = session.total_bytes, .chunk = std::move(bytes)},
+      question.received_bytes ? EncodeSlicePosition(position) : ""));
 }
 
 // ---- The life of a session. ----
@@ -301,6 +332,7 @@ void SnapshotSource::Tick() {
     const raft::LogIndex match = MatchOf(status, it->first);
     if (match >= session.start.index && !session.log_is_there && session.view != nullptr) {
       session.view = nullptr;
+      session.sliced.reset();
       observer_.sent(now - session.begun);
     }
     if (match > session.held_from) MoveHeld(session, match);

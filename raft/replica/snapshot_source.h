@@ -28,7 +28,7 @@ namespace conclave::server {
 struct SnapshotSourceOptions {
   size_t chunk_bytes = 512 << 10;
   // Chunks start at this size, and stay below chunk_bytes on a narrow link.
-  size_t chunk_bytes_min = 16 << 10;
+  size_t chunk_bytes_min = 4 << 10;
   // One chunk travels per round trip, which a distant member's log would outgrow. So the chunks of
   // a session that hurries double up to this size, while each arrives quickly.
   size_t hurried_chunk_bytes_max = 0;
@@ -97,6 +97,11 @@ class SnapshotSource {
   struct Question {
     std::string after_key;
     PeerCalls::Answer answer;
+    std::optional<uint64_t> received_bytes;  // of the chunk, if the member takes slices
+  };
+  struct Chunk {
+    std::string after_key;
+    std::string bytes;
   };
   struct Session {
     uint64_t id = 0;      // this one and no other, though its member may begin another as `number`
@@ -119,6 +124,8 @@ class SnapshotSource {
     bool log_is_there = false;
     bool reading = false;              // a chunk, or about to
     std::optional<Question> question;  // not answered yet
+    std::optional<Chunk> sliced;       // the latest chunk, if it is sent in slices
+    int slow_rounds = 0;               // in a row
   };
   // How much had been applied once the entry was.
   struct Mark {
@@ -144,6 +151,9 @@ class SnapshotSource {
   void ReadSoon(raft::NodeId member, Session& session);
   void StartRead(raft::NodeId member, uint64_t id);
   void OnRead(raft::NodeId member, uint64_t id, const std::string& after_key, std::string chunk);
+  // Answers the session's request with `bytes`.
+  void Send(Session& session, std::string bytes, SlicePosition position);
+  void SendSlice(Session& session, uint64_t offset);
   // Null if that session is over.
   Session* Find(raft::NodeId member, uint64_t id);
   Sessions::iterator End(Sessions::iterator session, std::string_view why);

@@ -9,7 +9,10 @@ namespace conclave::server {
 
 std::string EncodeSnapshotChunkRequest(const SnapshotChunkRequest& request) {
   std::string out;
-  if (request.encoding != 0) PutVarint(out, request.encoding);
+  if (request.encoding != 0) {
+    PutVarint(out, request.encoding);
+    PutVarint(out, request.received_bytes);
+  }
   PutFixed64(out, request.member.value());
   PutFixed64(out, request.session);
   PutVarint(out, request.at_least.value());
@@ -31,16 +34,33 @@ absl::StatusOr<SnapshotChunkRequest> DecodeSnapshotChunkRequest(std::string_view
 absl::StatusOr<SnapshotChunkRequest> DecodeEncodedChunkRequest(std::string_view bytes) {
   ByteReader reader(bytes);
   const uint64_t encoding = reader.Varint();
+  const uint64_t received_bytes = reader.Varint();
   if (!reader.ok() || encoding == 0) return absl::DataLossError("malformed snapshot chunk request");
   absl::StatusOr<SnapshotChunkRequest> request =
       DecodeSnapshotChunkRequest(reader.Take(reader.remaining()));
-  if (request.ok()) request->encoding = encoding;
+  if (!request.ok()) return request;
+  request->encoding = encoding;
+  request->received_bytes = received_bytes;
   return request;
 }
 
-std::string EncodeSnapshotChunkAnswer(const SnapshotChunkAnswer& answer) {
-  const std::string configuration = raft::EncodeConfiguration(answer.start.configuration);
+std::string EncodeSlicePosition(SlicePosition position) {
   std::string out;
+  PutVarint(out, position.offset);
+  PutByte(out, position.is_last ? 1 : 0);
+  return out;
+}
+
+absl::StatusOr<SlicePosition> TakeSlicePosition(std::string_view& bytes) {
+  ByteReader reader(bytes);
+  const SlicePosition position{.offset = reader.Varint(), .is_last = reader.Byte() != 0};
+  if (!reader.ok()) return absl::DataLossError("malformed snapshot chunk");
+  bytes.remove_prefix(reader.offset());
+  return position;
+}
+
+std::string EncodeSnapshotChunkAnswer(const SnapshotChunkAnswer& answer, std::string out) {
+  const std::string configuration = raft::EncodeConfiguration(answer.start.configuration);
   out.reserve(configuration.size() + answer.chunk.size() + 64);
   PutVarint(out, answer.start.index.value());
   PutVarint(out, answer.start.term.value());

@@ -21,6 +21,7 @@ struct SnapshotChunkRequest {
   std::string after_key = {};    // the chunk of rows after it; empty for the first one
   // IncomingSnapshot::encoding. A request has one exactly if its method is kEncodedSnapshotChunk.
   uint64_t encoding = 0;
+  uint64_t received_bytes = 0;  // of the chunk, in earlier slices. Only with an encoding
   friend bool operator==(const SnapshotChunkRequest&, const SnapshotChunkRequest&) = default;
 };
 
@@ -31,12 +32,23 @@ struct SnapshotChunkAnswer {
   friend bool operator==(const SnapshotChunkAnswer&, const SnapshotChunkAnswer&) = default;
 };
 
+// A chunk ends with a whole row, which may be too large for a narrow link. So a request with an
+// encoding is answered with a slice of its chunk, and this precedes the answer.
+struct SlicePosition {
+  uint64_t offset = 0;  // 0 also if the source has read the chunk again
+  bool is_last = true;
+};
+
 // Decode: DataLoss if the bytes are not one.
 std::string EncodeSnapshotChunkRequest(const SnapshotChunkRequest& request);
 absl::StatusOr<SnapshotChunkRequest> DecodeSnapshotChunkRequest(std::string_view bytes);
 // Decodes a request that begins with its encoding.
 absl::StatusOr<SnapshotChunkRequest> DecodeEncodedChunkRequest(std::string_view bytes);
-std::string EncodeSnapshotChunkAnswer(const SnapshotChunkAnswer& answer);
+// Appends the answer to `out`.
+std::string EncodeSnapshotChunkAnswer(const SnapshotChunkAnswer& answer, std::string out = {});
 absl::StatusOr<SnapshotChunkAnswer> DecodeSnapshotChunkAnswer(std::string_view bytes);
+std::string EncodeSlicePosition(SlicePosition position);
+// Removes the position from the start of `bytes`.
+absl::StatusOr<SlicePosition> TakeSlicePosition(std::string_view& bytes);
 
 }  // namespace conclave::server

@@ -32,9 +32,10 @@ TEST(SnapshotWireTest, RoundTrip) {
 TEST(SnapshotWireTest, AnEncodingPrecedesTheRequestOfEarlierReleases) {
   SnapshotChunkRequest request = ARequest();
   request.encoding = 1024;
+  request.received_bytes = 5;
   const std::string plain = EncodeSnapshotChunkRequest(ARequest());
-  EXPECT_EQ(EncodeSnapshotChunkRequest(request), "\x80\x08" + plain);
-  EXPECT_EQ(*DecodeEncodedChunkRequest("\x80\x08" + plain), request);
+  EXPECT_EQ(EncodeSnapshotChunkRequest(request), "\x80\x08\x05" + plain);
+  EXPECT_EQ(*DecodeEncodedChunkRequest("\x80\x08\x05" + plain), request);
   EXPECT_FALSE(DecodeEncodedChunkRequest("\x80").ok());
 }
 

@@ -575,6 +575,57 @@ TEST_F(NarrowLinkTest, ChunksShrinkWhenALinkBecomesNarrow) {
   EXPECT_LT(LargestChunk(Milliseconds(1), kNarrow), 800u);
 }
 
+TEST_F(NarrowLinkTest, ABusyMachineKeepsFullChunks) {
+  ASSERT_GE(LargestChunk(Milliseconds(1), Duration::zero()), 2400u);
+  for (int i = 0; i < 30; ++i) {
+    EXPECT_GE(AskNow({.member = kMember, .session = 7})->chunk.size(), 2400u);
+    Advance(Milliseconds(i % 3 == 2 ? 1 : 200));
+  }
+}
+
+// The first row is ten times as large as a chunk.
+class SlicedChunkTest : public SnapshotSourceTest {
+ protected:
+  SlicedChunkTest() {
+    kv::WriteBatch batch;
+    batch.Put("A", std::string(3000, 'v'));
+    engine_->Write(batch);
+  }
+
+  std::pair<SlicePosition, std::string> AskForSlice(uint64_t received_bytes) {
+    const SnapshotChunkRequest request{
+        .member = kMember, .session = 7, .encoding = 1 << 20, .received_bytes = received_bytes};
+    std::string answer;
+    source_->Answer(
+        EncodeSnapshotChunkRequest(request), [&answer](const auto& bytes) { answer = *bytes; },
+        /*has_encoding=*/true);
+    Advance(Milliseconds(1));
+    std::string_view rest = answer;
+    const SlicePosition position = *TakeSlicePosition(rest);
+    return {position, DecodeSnapshotChunkAnswer(rest)->chunk};
+  }
+};
+
+TEST_F(SlicedChunkTest, ALargeRowTravelsInSlicesThatMayBeRequestedAgain) {
+  std::string chunk;
+  for (bool is_last = false; !is_last;) {
+    const auto [position, slice] = AskForSlice(chunk.size());
+    ASSERT_EQ(position.offset, chunk.size());
+    EXPECT_LE(slice.size(), 600u);
+    EXPECT_EQ(AskForSlice(chunk.size()).second, slice);
+    chunk += slice;
+    is_last = position.is_last;
+  }
+  EXPECT_GT(chunk.size(), 3000u);
+  EXPECT_EQ(chunk, AskNow({.member = kMember, .session = 7})->chunk) << "as 0.5.0 gets it";
+}
+
+TEST_F(SlicedChunkTest, AnUnknownOffsetGetsTheFirstSlice) {
+  const auto [position, first] = AskForSlice(900);
+  EXPECT_EQ(position.offset, 0u);
+  EXPECT_EQ(AskForSlice(1'000'000).second, first);
+}
+
 class SnapshotFloorTest : public SnapshotSourceTest {
  protected:
   SnapshotFloorTest() : SnapshotSourceTest({.chunk_bytes = 300, .held_back_bytes_floor = 1}) {}
