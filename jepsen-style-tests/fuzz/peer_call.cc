@@ -22,10 +22,13 @@ void ReadTwice(std::string_view bytes, Decode decode, Encode encode) {
 void Run(std::string_view input) {
   switch (TakeByte(&input) % 4) {
     case 0:
+      ReadTwice(input, server::DecodeEncodedChunkRequest, server::EncodeSnapshotChunkRequest);
       return ReadTwice(input, server::DecodeSnapshotChunkRequest,
                        server::EncodeSnapshotChunkRequest);
     case 1:
-      return ReadTwice(input, server::DecodeSnapshotChunkAnswer, server::EncodeSnapshotChunkAnswer);
+      return ReadTwice(input, server::DecodeSnapshotChunkAnswer, [](const auto& answer) {
+        return server::EncodeSnapshotChunkAnswer(answer);
+      });
     case 2:
       return ReadTwice(input, server::DecodeChainQuestion, server::EncodeChainQuestion);
     case 3:

@@ -21,7 +21,7 @@ conclave_test(conclave_stages_test
   APART lease_stage_test.cc
   APART proposer_test.cc
   APART snapshot_fetcher_test.cc
-  APART snapshot_source_test.cc store_machine_test.cc
+  APART snapshot_chunks_test.cc snapshot_source_test.cc store_machine_test.cc
   DEPS conclave_stages_testing ONE_THREAD)
 conclave_test(stages_space_test
   SOURCES log_keeper_test.cc space_recovery_test.cc space_watch_test.cc
