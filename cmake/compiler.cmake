@@ -46,6 +46,8 @@ endif()
 # GCC compiles faster if it collects no garbage below 1 GiB. The generated code is the same.
 if(CMAKE_CXX_COMPILER_ID STREQUAL GNU)
   add_compile_options(--param=ggc-min-heapsize=1048576)
+  # Debian's Abseil includes <ciso646>, which has a #warning since GCC 15.
+  add_compile_options(-Wno-cpp)
 elseif(CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 18)
   # Clang would give some templates other symbols than they have in libraries that GCC has compiled, such as Abseil. And it reports
   # the deprecated function that std::stable_sort of libstdc++ 12 calls.
