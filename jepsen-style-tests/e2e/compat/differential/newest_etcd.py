@@ -20,9 +20,9 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3]))  # this fil
 from e2e.support import user_cache  # noqa: E402
 
 MODULES = {"etcd": "go.etcd.io/etcd/server/v3", "etcdctl": "go.etcd.io/etcd/etcdctl/v3"}
-VERSION = "v3.7.4"
-GO_NEEDED = (1, 26)  # by the go.mod of that version
-TOOLCHAIN = "go1.26.11"
+VERSION = "v3.7.5"
+GO_NEEDED = (1, 27)  # by this repository's go.mod files
+TOOLCHAIN = "go1.27.5"
 
 
 def path_of(name: str) -> str:
@@ -31,7 +31,7 @@ def path_of(name: str) -> str:
 
 
 def recent_go() -> str:
-    """Returns a go command that can build etcd. Raises OSError or CalledProcessError.
+    """Returns a go command that can build etcd and this repository's Go modules. Raises OSError or CalledProcessError.
 
     Go 1.21 and later can download a toolchain by themselves, but Debian 12 has 1.19, so this does what they do."""
     version, system, machine = subprocess.check_output(["go", "env", "GOVERSION", "GOOS", "GOARCH"], text=True).split()[-3:]
@@ -60,7 +60,7 @@ def build(name: str) -> str:
     """Builds the program of this name unless it exists, and returns its path. Raises OSError or CalledProcessError."""
 
     def compile_in(directory: pathlib.Path) -> None:
-        (directory / "go.mod").write_text(f"module {name}\n\ngo 1.24\n\nrequire {MODULES[name]} {VERSION}\n", encoding="utf-8")
+        (directory / "go.mod").write_text(f"module {name}\n\ngo 1.27.0\n\nrequire {MODULES[name]} {VERSION}\n", encoding="utf-8")
         environment = {variable: value for variable, value in os.environ.items() if variable != "GOROOT"}
         subprocess.run(
             [recent_go(), "build", "-mod=mod", "-buildvcs=false", "-o", name, MODULES[name]],
