@@ -1,6 +1,6 @@
 // Edits of texts whose secrets are masked. The member puts the secrets back after each input, and only a text that it has accepted
 // gets into the draft. The draft therefore never holds a mask, a changed secret, or a secret in a place where it would be shown.
-import { useEffect, useRef, useState } from "preact/hooks";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { Fault } from "./config_api";
 import type { Changes } from "./config_input";
 import { withLf } from "./config_input";
@@ -40,7 +40,7 @@ export function useMaskedEdits(texts: Changes, format: string, write: (document:
   for (const [document, edit] of edits) {
     if (isShown || edit.schema !== schema || withLf(texts[document] ?? null) !== withLf(edit.text)) edits.delete(document);
   }
-  useEffect(() => () => edits.clear(), []);
+  useLayoutEffect(() => () => edits.clear(), []);
 
   /** Sends the latest input, until the member has answered for it. */
   const settle = async (document: string, edit: MaskedEdit): Promise<void> => {

@@ -1,6 +1,6 @@
 // The Keys screen: the tree or search results, and beside them the chosen key or folder.
 import type { JSX } from "preact";
-import { useEffect, useState } from "preact/hooks";
+import { useEffect, useLayoutEffect, useState } from "preact/hooks";
 import { prefixEnd, readKey, showKey } from "./bytes";
 import { KeyChanges } from "./key_changes";
 import { KeyDetail } from "./key_detail";
@@ -164,7 +164,8 @@ function SearchForm({ search, inValues, onSearch }: { search: string; inValues: 
 function PrefixField({ prefix, onChange }: { prefix: string; onChange: (prefix: string) => void }): JSX.Element {
   const [text, setText] = useState(prefix);
   useEffect(() => setText(prefix), [prefix]);
-  useEffect(() => {
+  // The timer must stop as soon as the field is removed, or it would navigate back to this screen.
+  useLayoutEffect(() => {
     if (text === prefix) return undefined;
     const timer = window.setTimeout(() => onChange(text), TYPING_MS);
     return () => window.clearTimeout(timer);

@@ -1,6 +1,6 @@
 // The parts that all screens are made of.
 import type { ComponentChildren, JSX } from "preact";
-import { useEffect, useId, useRef } from "preact/hooks";
+import { useId, useLayoutEffect, useRef } from "preact/hooks";
 import type { Action } from "./store";
 
 export type Mood = "bad" | "warn" | "good" | "info";
@@ -52,13 +52,15 @@ export function TextField(props: {
   required?: boolean;
   mono?: boolean;
 }): JSX.Element {
+  // Preact declares the attributes of each input type separately, and rejects a union of types.
+  const type = (props.type ?? "text") as "text";
   return (
     <Field label={props.label} hint={props.hint ?? ""}>
       {(id) => (
         <input
           id={id}
           class={props.mono ? "mono" : ""}
-          type={props.type ?? "text"}
+          type={type}
           value={props.value}
           required={props.required ?? false}
           autocomplete={props.autocomplete ?? "off"}
@@ -75,7 +77,8 @@ export function TextField(props: {
 export function Dialog(props: { title: string; isWide?: boolean; onClose: () => void; children: ComponentChildren }): JSX.Element {
   const dialog = useRef<HTMLDialogElement>(null);
   const title = useId();
-  useEffect(() => {
+  // The browser restores the focus only if the dialog closes before its removal. The cleanup of useEffect would run after that.
+  useLayoutEffect(() => {
     const element = dialog.current;
     element?.showModal();
     return () => element?.close();
