@@ -32,16 +32,22 @@ jobs:
       LINT_BASE: ${{ github.event_name == 'push' && github.event.before || '' }}
     steps:
       # Without git, the checkout is an archive with no history. The workspace belongs to the runner's user, and the steps run as root.
+      # Node.js needs libatomic1.
       - name: Install git
         run: |
           apt-get update -qq
-          apt-get install -y -qq --no-install-recommends ca-certificates git zstd
+          apt-get install -y -qq --no-install-recommends ca-certificates git libatomic1 zstd
           git config --system --add safe.directory "$GITHUB_WORKSPACE"
 
       - uses: actions/checkout@v6
         with:
           fetch-depth: 0 # the history must contain the merge base, and the releases
           persist-credentials: false
+
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 26
+          package-manager-cache: false
 
       - name: Restore ccache, and the records of the lint and the tests
         id: cache
