@@ -15,7 +15,7 @@ import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 
-/** One campaign and its leadership, for one working thread. Needs Java 17. */
+/** One campaign and its leadership, for one working thread. Needs Java 25. */
 public final class Leader implements AutoCloseable {
   private static final Path UPTIME = Path.of("/proc/uptime");
   // Lets the next child find the cluster after its members were replaced.
