@@ -73,7 +73,7 @@ add("chaos_lost_lease", "e2e main", "e2e.tools.chaos.service_test", CHAOS, argum
 
 # ---- tier 2: unit tests ----
 
-add("cluster_test", "unit", "cluster.cluster_test")
+add("cluster_test", "unit", "cluster.cluster_test", tools="openssl")
 add("cluster_guard_test", "unit", "cluster.guard_test")
 add("preload_test", "unit", "e2e.tools.cluster.preload_test", "libconclave_faults.so")
 add("power_loss_test", "unit", "e2e.tools.cluster.power_loss_test", "libconclave_faults.so")

@@ -37,6 +37,8 @@ class Credentials:
     def context(self) -> ssl.SSLContext:
         """Raises OSError if a file cannot be used."""
         context = ssl.create_default_context(cafile=self.cacert or None)
+        # Python 3.13 and later set this flag. It rejects CAs that conclavectl and etcdctl accept, such as the default of `openssl req -x509`.
+        context.verify_flags &= ~ssl.VERIFY_X509_STRICT
         context.set_alpn_protocols(["http/1.1"])
         if self.cert:
             context.load_cert_chain(self.cert, self.key, password="")  # an encrypted key fails instead of prompting

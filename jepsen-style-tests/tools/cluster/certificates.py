@@ -18,6 +18,10 @@ policy = names
 unique_subject = no
 copy_extensions = copy
 default_crl_days = 30
+x509_extensions = identifiers
+[identifiers]
+subjectKeyIdentifier = hash
+authorityKeyIdentifier = keyid
 [names]
 commonName = optional
 organizationName = optional
@@ -33,7 +37,7 @@ class Pair:
 
 
 def _time(days: float) -> str:
-    return (datetime.datetime.utcnow() + datetime.timedelta(days=days)).strftime("%Y%m%d%H%M%SZ")
+    return (datetime.datetime.now(datetime.timezone.utc) + datetime.timedelta(days=days)).strftime("%Y%m%d%H%M%SZ")
 
 
 class Authority:
@@ -61,6 +65,8 @@ class Authority:
             "1000",
             "-subj",
             f"/CN={name}",
+            "-addext",
+            "keyUsage=critical,keyCertSign,cRLSign",  # Python 3.13 and later reject a CA without it
             "-keyout",
             self._key,
             "-out",

@@ -2,12 +2,14 @@
 
 import os
 import stat
+import subprocess
 import tempfile
 import textwrap
 import time
 import unittest
 
 from cluster import HANG_LIMIT_S, Binary, Cluster, MemberFailed, quantities, wait_until
+from cluster.certificates import Authority
 from cluster.cluster import member_id
 from cluster.control import Control
 from cluster.ports import reserve_ports
@@ -54,6 +56,10 @@ class ClusterTest(unittest.TestCase):
             script.write(STAND_IN)
         os.chmod(path, stat.S_IRWXU)
         return Binary.of(path)
+
+    def test_certificates_pass_the_strict_verification_of_newer_pythons(self):
+        authority = Authority(os.path.join(self._directory.name, "ca"))
+        subprocess.run(["openssl", "verify", "-x509_strict", "-CAfile", authority.cert, authority.issue().cert], check=True)
 
     def test_starts_and_leaves_nothing_behind(self):
         with Cluster(self._binary("plain"), 3) as cluster:
