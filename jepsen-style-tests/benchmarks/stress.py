@@ -82,7 +82,7 @@ def main(arguments: Sequence[str]) -> int:
         sys.exit(f"cannot measure: {error}")
     runs = [(condition, binary) for condition in options.conditions for binary in binaries]
     # Processes instead of threads, because a cluster needs a main thread.
-    with multiprocessing.Pool(min(options.jobs, len(runs))) as pool:
+    with multiprocessing.get_context("fork").Pool(min(options.jobs, len(runs))) as pool:
         harms = pool.starmap(functools.partial(_run, programs, options.seconds), runs, chunksize=1)
     servers = len(binaries)
     table = format_table([(condition, harms[i * servers : (i + 1) * servers]) for i, condition in enumerate(options.conditions)])

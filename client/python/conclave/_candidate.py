@@ -52,7 +52,7 @@ def lead(
         value: The value that observers see. The default is the host name.
         timeout: The time limit of each campaign, including the time to connect.
         fast_failover: Hands the leadership over as soon as this process, and those that it forked as the leader, are dead.
-            Leave it off if it starts other programs that do its work.
+            Leave it off if it starts other programs that do its work, as `multiprocessing` does by default from Python 3.14 on.
         failover_delay: The time between that death, or an exception from the work, and the handover. At most half the TTL.
         grace: The time for which the lease is still renewed after `cancel` or a step-down.
         watchdog: Works as a call of `reset_watchdog` at the moment of each election. 0 means no watchdog.

@@ -84,7 +84,7 @@ def install(leave: Callable[[], None]) -> None:
     token = object()
     if _installed.setdefault("by", token) is not token:
         return
-    first_pid = os.getpid()
+    first_pid, is_fork_server = os.getpid(), _servers.is_fork_server()
 
     def before_exit(status: object) -> None:
         is_timeout = _servers.is_gunicorn_timeout(sys._getframe(1).f_back)
@@ -99,9 +99,9 @@ def install(leave: Callable[[], None]) -> None:
 
     def at_exit() -> None:
         # `raise SystemExit(1)` is invisible here. So only a worker, which usually has no way to call `close`, needs no proof of its status.
-        # gunicorn always ends its workers with `sys.exit`.
+        # gunicorn always ends its workers with `sys.exit`. The fork server raises SystemExit once the service has exited.
         is_worker = (os.getpid() != first_pid and not _servers.is_gunicorn_worker()) or _servers.uwsgi()
-        if (is_worker or os.getpid() in _requests) and not _has_failed():
+        if (is_worker or is_fork_server or os.getpid() in _requests) and not _has_failed():
             leave()
 
     for module, name in ((sys, "exit"), (builtins, "exit"), (builtins, "quit"), (os, "_exit")):

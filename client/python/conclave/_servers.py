@@ -1,4 +1,4 @@
-"""What the package must know about uWSGI and gunicorn, which load a service once and then fork its workers."""
+"""What the package must know about uWSGI, gunicorn and multiprocessing's fork server, which load a service once and then fork its workers."""
 
 from __future__ import annotations
 
@@ -74,6 +74,13 @@ def prepare_uwsgi_workers(on_start: Callable[[], None], on_timer: Callable[[], N
 def forks_on_demand() -> bool:
     """Returns true if uWSGI starts no worker before the first request."""
     return "cheap" in uwsgi().opt
+
+
+def is_fork_server() -> bool:
+    """Returns true while multiprocessing's fork server imports the service's modules. Returns false in its workers."""
+    stack = traceback.walk_stack(sys._getframe())
+    functions = {frame.f_code.co_name for frame, _ in stack if frame.f_globals.get("__name__") == "multiprocessing.forkserver"}
+    return "main" in functions and "_serve_one" not in functions
 
 
 def _is_gunicorn_function(frame: FrameType, name: str) -> bool:

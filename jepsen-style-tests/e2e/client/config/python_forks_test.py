@@ -5,6 +5,7 @@ import os
 import pathlib
 import shutil
 import signal
+import sys
 import time
 
 from cluster import HANG_LIMIT_S, wait_until
@@ -15,6 +16,7 @@ from e2e.support.settings import CTL
 
 WAIT = "def wait(name):\n    while not os.path.exists(name): time.sleep(0.01)\n"
 FORK = "if os.fork(): os.wait(); time.sleep(999)\nprint('forked'); wait('go')\n"
+IGNORE_FORK_WARNING = "import warnings; warnings.filterwarnings('ignore', 'This process .* is multi-threaded')\n"  # of Python 3.12 and later
 # The first read gives up on a machine that takes seconds to start a process, and then it must say so.
 FIRST_READ = "value, stale = c.value, c.stale\nprint('first read', 'is right' if value == 2 or stale else 'is old')\n"
 RECYCLING_POOL = """
@@ -22,13 +24,30 @@ import multiprocessing
 c = conclave.config('checkout')
 def job(_):
     return 1 / c.value
-with multiprocessing.Pool(2, maxtasksperchild=1) as pool:
+with multiprocessing.get_context("fork").Pool(2, maxtasksperchild=1) as pool:
     while not os.path.exists('stop'):
         print('jobs', pool.map(job, range(2), chunksize=1))
         time.sleep(0.3)
     pool.close()
     pool.join()
 sys.exit()
+"""
+# Older Pythons preload a named module, but not `__main__`.
+FORK_SERVER = """
+import multiprocessing, sys, service
+if __name__ == '__main__':
+    context = multiprocessing.get_context('forkserver')
+    context.set_forkserver_preload(['service'] if sys.argv[1] == 'preload' else [])
+    worker = context.Process(target=service.work, args=[int(sys.argv[2])])
+    worker.start()
+    worker.join()
+    sys.exit()
+"""
+FORK_SERVER_SERVICE = """
+import conclave
+c = conclave.config('checkout')
+def work(divisor):
+    c.value / divisor
 """
 
 
@@ -91,7 +110,7 @@ class Forks(ReportsTest):
         self.wait_state("applied", 1)
         self.start("publish", self.tool.file("checkout.json", 2), "--stages", "100", "--bake", "1h")
         self.wait_state("applied", 2)
-        forks = "for _ in range(30):\n    if not (pid := os.fork()): os._exit(c.value - 2)\n    os.waitpid(pid, 0)\n"
+        forks = IGNORE_FORK_WARNING + "for _ in range(30):\n    if not (pid := os.fork()): os._exit(c.value - 2)\n    os.waitpid(pid, 0)\n"
         self.assertEqual(self.ended("c = conclave.config('checkout', instance='forks')\n" + forks + "c.close()"), "")
         self.assertEqual({state for key, state in self.last_states().items() if "@forks/" in key}, {"left"})
 
@@ -100,13 +119,30 @@ class Forks(ReportsTest):
         ends = {"returns": "None", "terminated": "os.kill(os.getpid(), 15)", "raises": "1 / 0", "killed": "os.kill(os.getpid(), 9)"}
         for name, end in ends.items():
             code = f"import multiprocessing; c = conclave.config('checkout', instance='{name}')\ndef work(): c.value; wait('{name}'); {end}\n"
-            service = self.python(WAIT + code + "p = multiprocessing.Process(target=work); p.start(); print('pid', p.pid); p.join(); time.sleep(999)")
+            start = "p = multiprocessing.get_context('fork').Process(target=work); p.start(); print('pid', p.pid); p.join(); time.sleep(999)"
+            service = self.python(WAIT + code + start)
             wait_until(lambda name=name: [each["name"] for each in self.instances()].count(name) == 2, HANG_LIMIT_S, "both processes to report")
             service.expect("pid")
             [reader] = readers_of(int(service.output().split("pid")[1].split()[0]))
             self.tool.file(name, "")
             wait_until(lambda reader=reader: not os.path.exists(f"/proc/{reader}/exe"), HANG_LIMIT_S, "the reader to exit")
         self.assertEqual(self.names_that_left(), {"returns", "terminated"})
+
+    def run_with_fork_server(self, preload: str, divisor: int) -> list[str]:
+        """Runs a service with one worker, and returns the last states of its processes after all readers have exited."""
+        self.tool.file("service.py", FORK_SERVER_SERVICE)
+        # The readers inherit the pipe, so `cat` waits for them.
+        service = self.program("sh", "-c", '"$@" 2>&1 | cat', "sh", sys.executable, "-B", self.tool.file("main.py", FORK_SERVER), preload, str(divisor))
+        self.assertEqual(service.wait(HANG_LIMIT_S), 0, service.output())
+        return list(self.last_states().values())
+
+    def test_the_exit_of_the_fork_server_is_no_crash(self) -> None:
+        self.publish(1)
+        self.assertEqual(self.run_with_fork_server("preload", divisor=1), ["left"] * 3)
+
+    def test_a_failed_worker_of_the_fork_server_is_a_crash(self) -> None:
+        self.publish(1)
+        self.assertEqual(self.run_with_fork_server("none", divisor=0).count("left"), 1)  # only the service
 
 
 class Staleness(ReportsTest):

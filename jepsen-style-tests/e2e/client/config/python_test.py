@@ -104,7 +104,7 @@ class Quick(ServiceTest):
         self.publish(1)
         self.python(
             "import multiprocessing; c = conclave.config('checkout')\ndef work():\n    while c.value != 2: time.sleep(0.01)\n"
-            "multiprocessing.Process(target=work).start(); time.sleep(999)"
+            "multiprocessing.get_context('fork').Process(target=work).start(); time.sleep(999)"
         )
         wait_until(lambda: len(self.instances()) == 2, HANG_LIMIT_S, "both processes to report")
         self.publish(2)
