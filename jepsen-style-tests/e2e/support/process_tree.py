@@ -7,6 +7,7 @@ import select
 import signal
 
 from cluster import HANG_LIMIT_S, wait_until
+from e2e.support.pidfd import pidfd_open
 
 # Runs a command as PID 1 of a namespace. The command is the only child of this wrapper.
 CONTAINER = ("unshare", "--map-root-user", "--pid", "--fork", "--mount-proc", "--kill-child")
@@ -55,6 +56,6 @@ def kill_together(pids: list[int]) -> None:
     """Kills the processes so that none can react to the death of another. Blocks until all have exited."""
     freeze(pids)
     for pid in reversed(pids):
-        with contextlib.suppress(ProcessLookupError), open(os.pidfd_open(pid), "rb", buffering=0) as process:
+        with contextlib.suppress(ProcessLookupError), open(pidfd_open(pid), "rb", buffering=0) as process:
             os.kill(pid, signal.SIGKILL)
             assert select.select([process], [], [], HANG_LIMIT_S)[0], f"process {pid} survives SIGKILL"

@@ -14,6 +14,7 @@ import time
 
 from cluster import HANG_LIMIT_S, Binary, Cluster, wait_until
 from e2e.support.ctl import LONG_TTL_S, ToolTest, pause, tool_environment
+from e2e.support.pidfd import pidfd_open, pidfd_send_signal
 from e2e.support.settings import SERVER
 
 FAST = "--fast-failover"
@@ -56,7 +57,7 @@ class FailoverTest(ToolTest):
         for path in pathlib.Path("/proc").glob("[0-9]*/cmdline"):
             with contextlib.suppress(OSError):
                 if path.read_bytes() == f"conclave-watch\0watch-process\0{tool.pid}\0".encode():
-                    watcher = os.pidfd_open(int(path.parent.name))
+                    watcher = pidfd_open(int(path.parent.name))
                     self.addCleanup(os.close, watcher)
                     return watcher
         return None
@@ -77,7 +78,7 @@ class FailoverTest(ToolTest):
     def test_killed_tool_is_replaced_once_its_descendants_are_gone(self):
         leader, standby = self.start_two(FAST, script=SLOW_TO_STOP)
         watcher = self.watcher_of(leader)
-        signal.pidfd_send_signal(watcher, signal.SIGTERM)  # as systemd does
+        pidfd_send_signal(watcher, signal.SIGTERM)  # as systemd does
         leader.kill()
         wait_until(lambda: "asked" in leader.output(), HANG_LIMIT_S, "SIGTERM")
         self.check_still_leads()
@@ -98,7 +99,7 @@ class FailoverTest(ToolTest):
         leader, standby = self.start_two(FAST)
         pause(leader)
         self.check_still_leads()
-        signal.pidfd_send_signal(self.watcher_of(leader), signal.SIGKILL)
+        pidfd_send_signal(self.watcher_of(leader), signal.SIGKILL)
         leader.send_signal(signal.SIGCONT)
         self.check_still_leads()
         leader.terminate()

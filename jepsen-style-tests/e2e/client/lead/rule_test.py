@@ -10,6 +10,7 @@ import time
 from e2e.client.lead.harness import eventually
 from e2e.client.lead.scripted import BINDINGS, HEALTH_CHECK, LIBRARIES, RUN, SHORT_TTL_S, ServiceTest, for_each
 from e2e.support.ctl import LONG_TTL_S
+from e2e.support.pidfd import pidfd_open, pidfd_send_signal
 from e2e.support.process_tree import CONTAINER, freeze, signal_all
 
 
@@ -101,12 +102,12 @@ class Quick(LongLease, RuleTest):
 
     def fork_worker(self, service):
         service.process.send_signal(signal.SIGUSR1)
-        worker = os.pidfd_open(int(service.read()))
+        worker = pidfd_open(int(service.read()))
         self.addCleanup(os.close, worker)
 
         def kill():
             with contextlib.suppress(ProcessLookupError):
-                signal.pidfd_send_signal(worker, signal.SIGKILL)
+                pidfd_send_signal(worker, signal.SIGKILL)
 
         self.addCleanup(kill)
         return kill

@@ -13,6 +13,7 @@ from cluster import HANG_LIMIT_S, Member, wait_until
 from cluster.guard import VARIABLE
 from cluster.links import Links
 from cluster.ports import ReservedPort, reserve_ports
+from e2e.support.pidfd import pidfd_open, pidfd_send_signal
 
 
 def is_paused(pid: int) -> bool:
@@ -25,9 +26,9 @@ def is_paused(pid: int) -> bool:
 @contextlib.contextmanager
 def signalled(pid: int, number: int) -> Iterator[None]:
     """Kills the process, or pauses it until the block ends. The block begins once the kernel shows the effect."""
-    descriptor = os.pidfd_open(pid)
+    descriptor = pidfd_open(pid)
     try:
-        signal.pidfd_send_signal(descriptor, number)
+        pidfd_send_signal(descriptor, number)
         wait_until(
             lambda: is_paused(pid) if number == signal.SIGSTOP else bool(select.select([descriptor], [], [], 0)[0]),
             HANG_LIMIT_S,
@@ -37,7 +38,7 @@ def signalled(pid: int, number: int) -> Iterator[None]:
         yield
     finally:
         with contextlib.suppress(ProcessLookupError):
-            signal.pidfd_send_signal(descriptor, signal.SIGCONT)
+            pidfd_send_signal(descriptor, signal.SIGCONT)
         os.close(descriptor)
 
 
