@@ -11,6 +11,7 @@ import os
 import threading
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 
+from . import _workers
 from ._errors import Cancelled, Error, RequestError, Timeout
 from ._lead import AsyncLead, Lead
 from ._program import Leader, connection_settings, find_program, read_leader, start_error
@@ -52,7 +53,7 @@ def lead(
         value: The value that observers see. The default is the host name.
         timeout: The time limit of each campaign, including the time to connect.
         fast_failover: Hands the leadership over as soon as this process, and those that it forked as the leader, are dead.
-            Leave it off if it starts other programs that do its work, as `multiprocessing` does by default from Python 3.14 on.
+            That includes the workers of `multiprocessing`. Leave it off if it starts other programs that do its work.
         failover_delay: The time between that death, or an exception from the work, and the handover. At most half the TTL.
         grace: The time for which the lease is still renewed after `cancel` or a step-down.
         watchdog: Works as a call of `reset_watchdog` at the moment of each election. 0 means no watchdog.
@@ -76,6 +77,8 @@ def lead(
 
     cluster = (flags["--endpoints"], environment.get("ETCDCTL_ENDPOINTS"), environment.get("CONCLAVE_CONTEXT"))
     members = _member_lines.setdefault(cluster, MemberLine())
+    if fast_failover:
+        _workers.install()
 
     def spawn(waiters: Waiters) -> Term:
         failover = ["--fast-failover", f"--pid={os.getpid()}"] if fast_failover else []

@@ -19,6 +19,7 @@ from urllib.parse import unquote_to_bytes
 from . import _native
 from ._errors import Lost, OutcomeUnknown, Rejected
 from ._waiting import Steps, Waiters, now, until
+from ._workers import SharedRecord
 
 LOG = logging.getLogger("conclave")
 LINE_BYTES_MAX = 8 << 20
@@ -104,6 +105,7 @@ class Term:
         self._outgoing: SimpleQueue[bytes] = SimpleQueue()
         self._writer_done: SimpleQueue[None] = SimpleQueue()
         self._record: mmap.mmap | None = None  # shows other processes that the work may still run
+        self._shared_record: SharedRecord | None = None
         variables = {"CONCLAVE_ELECTION_PROTOCOL": "3", "CONCLAVE_EARLIER_FORKS": "1" if forks.are_alive() else "0"}
         self.child_pid, self._socket = _native.spawn(command, {**environment, **variables})
 
@@ -203,9 +205,7 @@ class Term:
             return False
         self.is_expiring()  # records a missed renewal
         self._ended = self._resigned = True
-        if self._record:
-            self._record.close()
-        self._record = None
+        self._close_record()
         self._outgoing.put(b"unmapped\ncrashed\n")
         self.waiters.notify()
         return True
@@ -224,9 +224,7 @@ class Term:
             with contextlib.suppress(OSError):
                 self._socket.shutdown(socket.SHUT_RDWR)
             yield from until(lambda: self._exited, now() + timeout)
-        if self._record:
-            self._record.close()
-        self._record = None
+        self._close_record()
         self._forks.are_alive()  # closes the record unless a forked process maps it
 
     def _write(self) -> None:
@@ -270,9 +268,17 @@ class Term:
         with contextlib.suppress(OSError, ValueError), open(path, "r+b") as record:
             has_earlier_forks = self._forks.are_alive()
             self._forks.track(path)
+            self._shared_record = SharedRecord(record.fileno())
             self._record = mmap.mmap(record.fileno(), 1)
             if not has_earlier_forks:
                 self._outgoing.put(b"mapped\n")
+
+    def _close_record(self) -> None:
+        if self._shared_record:
+            self._shared_record.release()
+        if self._record:
+            self._record.close()
+        self._record = self._shared_record = None
 
     def _handle(self, fields: list[bytes]) -> None:
         kind = fields[0]

@@ -120,17 +120,28 @@ class Quick(LongLease, RuleTest):
     def test_the_watchdog_option_counts_from_the_election(self):
         self.check_watchdog_counts_from_the_election()
 
-    @for_each("Python", "C")
-    def test_fast_failover_waits_for_a_worker_that_the_leader_forked(self):
+    def check_fast_failover_waits_for_a_worker(self, binding, **variables):
         for crash in (lambda leader: leader.send("raise"), lambda leader: leader.process.kill()):
             self.name += "x"
-            leader = self.recorded_leader()
+            leader = self.recorded_leader(binding, **variables)
             kill_worker = self.fork_worker(leader)
             crash(leader)
             time.sleep(0.5)
             self.assert_leads(leader)
             kill_worker()
             self.await_release(leader)
+
+    @for_each("Python", "C")
+    def test_fast_failover_waits_for_a_worker_that_the_leader_forked(self):
+        self.check_fast_failover_waits_for_a_worker(self.variant)
+
+    @for_each("forkserver", "spawn")
+    def test_fast_failover_waits_for_a_worker_of_multiprocessing(self):
+        self.check_fast_failover_waits_for_a_worker("Python", START_METHOD=self.variant)
+
+    @for_each("forkserver", "spawn")
+    def test_fast_failover_ignores_a_worker_of_multiprocessing_that_the_standby_started(self):
+        self.check_fast_failover_ignores_a_worker_of_the_standby("Python", START_METHOD=self.variant)
 
     @for_each("Python", "C")
     def test_fast_failover_waits_for_a_worker_of_an_earlier_term_only_while_it_lives(self):
@@ -157,7 +168,10 @@ class Quick(LongLease, RuleTest):
 
     @for_each("Python", "C")
     def test_fast_failover_ignores_a_worker_that_the_standby_forked(self):
-        first, standby = self.leader(), self.service(fast=True)
+        self.check_fast_failover_ignores_a_worker_of_the_standby(self.variant)
+
+    def check_fast_failover_ignores_a_worker_of_the_standby(self, binding, **variables):
+        first, standby = self.leader(binding), self.service(binding, fast=True, **variables)
         self.await_queue(2)
         self.fork_worker(standby)
         first.send("return")

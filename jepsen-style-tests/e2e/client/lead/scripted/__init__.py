@@ -10,7 +10,7 @@ It prints `leads` in each term, and its work then obeys these lines, whether or 
     return    ends the work
     raise     ends the work with an exception, which the service catches
 
-In Python and C, SIGUSR1 forks a worker that only sleeps, and prints its process ID.
+In Python and C, SIGUSR1 forks a worker that only sleeps, and prints its process ID. Python uses multiprocessing if START_METHOD is set.
 """
 
 import concurrent.futures

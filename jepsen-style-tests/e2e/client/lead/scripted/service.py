@@ -1,6 +1,7 @@
 """The service that __init__.py describes, with the Python package or as the command of `elect run`."""
 
 import contextlib
+import multiprocessing
 import os
 import signal
 import sys
@@ -21,6 +22,11 @@ def fork():
 
 
 def fork_worker(*_):
+    if method := os.environ.get("START_METHOD"):
+        worker = multiprocessing.get_context(method).Process(target=time.sleep, args=[1000])
+        worker.start()
+        print(worker.pid, flush=True)
+        return
     if not (pid := os.fork()):
         time.sleep(1000)
         os._exit(0)
