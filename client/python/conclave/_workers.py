@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import os
 import weakref
 
@@ -59,9 +60,11 @@ class _Carrier:
         return bool, ()
 
 
+@functools.cache
 def install() -> None:
     """Makes the workers of this process receive its shared records."""
-    import multiprocessing  # noqa: PLC0415  # only services with fast failover pay for it
+    from multiprocessing import spawn  # noqa: PLC0415  # only services with fast failover pay for it
 
-    # multiprocessing has no hook for a start, but each new Process copies these settings from its creator.
-    getattr(multiprocessing.current_process(), "_config", {})["conclave"] = _Carrier()
+    # multiprocessing has no hook for a start. It sends this data to each worker, which ignores unknown keys.
+    prepare = spawn.get_preparation_data
+    spawn.get_preparation_data = lambda name: {**prepare(name), "conclave": _Carrier()}

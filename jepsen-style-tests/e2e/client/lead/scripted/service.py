@@ -7,6 +7,10 @@ import signal
 import sys
 import time
 
+# It is made before the campaign, and must still count as a worker of the term in which it starts.
+METHOD = os.environ.get("START_METHOD")
+WORKER = METHOD and multiprocessing.get_context(METHOD).Process(target=time.sleep, args=[1000])
+
 
 def obey(**commands):
     print("leads", flush=True)
@@ -22,10 +26,9 @@ def fork():
 
 
 def fork_worker(*_):
-    if method := os.environ.get("START_METHOD"):
-        worker = multiprocessing.get_context(method).Process(target=time.sleep, args=[1000])
-        worker.start()
-        print(worker.pid, flush=True)
+    if WORKER:
+        WORKER.start()
+        print(WORKER.pid, flush=True)
         return
     if not (pid := os.fork()):
         time.sleep(1000)
