@@ -28,7 +28,7 @@ namespace conclave::server {
 struct SnapshotSourceOptions {
   size_t chunk_bytes = 512 << 10;
   // Chunks start at this size, and stay below chunk_bytes on a narrow link.
-  size_t chunk_bytes_min = 4 << 10;
+  size_t chunk_bytes_min = 1 << 10;
   // One chunk travels per round trip, which a distant member's log would outgrow. So the chunks of
   // a session that hurries double up to this size, while each arrives quickly.
   size_t hurried_chunk_bytes_max = 0;
