@@ -86,11 +86,12 @@ void DrawSnapshots(Random random, const NetworkOptions& network, MemberOptions& 
   fetcher.unwanted_after = Seconds(OneOf<int64_t>(random, {2, 60}));
   // With small chunks that take long, every transfer would hold back too much log and be aborted.
   if (TimeOfChunk(member) > Milliseconds(200) || SlowPartOfRoundTrip(network) > Milliseconds(50)) {
-    source.chunk_bytes = 64 << 10;
+    source.chunk_bytes = source.chunk_bytes_min = 64 << 10;
   }
   // The smallest chunks need too many long round trips, also to finish under one leader.
   if (network.delay_max >= Milliseconds(2)) {
     source.chunk_bytes = std::max<size_t>(source.chunk_bytes, 4 << 10);
+    source.chunk_bytes_min = std::max<size_t>(source.chunk_bytes_min, 4 << 10);
   }
 }
 
