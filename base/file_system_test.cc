@@ -15,12 +15,12 @@
 #include <unistd.h>
 
 #include <cerrno>
-#include <latch>
 #include <memory>
 
 #include "base/memory_file_system.h"
 #include "base/posix_executor.h"
 #include "base/posix_file_system.h"
+#include "base/test_latch.h"
 #include "base/text.h"
 
 namespace conclave {
@@ -125,7 +125,7 @@ thread_local bool on_lane = false;  // set by a task of the lane, so on its thre
 
 TYPED_TEST(FileSystemTest, WriteAndSyncAnswersOnTheLane) {
   std::unique_ptr<File> file = this->Open("file");
-  std::latch finished(1);
+  TestLatch finished(1);
   absl::Status result = absl::UnknownError("not yet");
   bool answered_on_lane = false;
   this->lane_.Post([&] {
@@ -143,7 +143,7 @@ TYPED_TEST(FileSystemTest, WriteAndSyncAnswersOnTheLane) {
 }
 
 TYPED_TEST(FileSystemTest, AFileMayBeLetGoWhileItsSyncIsUnderWay) {
-  std::latch finished(1);
+  TestLatch finished(1);
   this->lane_.Post([&] {
     this->Open("file")->WriteAndSync(0, "kept", &this->lane_, [&](absl::Status status) {
       EXPECT_TRUE(status.ok()) << status;
@@ -157,7 +157,7 @@ TYPED_TEST(FileSystemTest, AFileMayBeLetGoWhileItsSyncIsUnderWay) {
 TYPED_TEST(FileSystemTest, BytesMayBeWrittenTwice) {
   const auto bytes = std::make_shared<const std::string>("shared");
   const std::unique_ptr<File> file = this->Open("file");
-  std::latch finished(1);
+  TestLatch finished(1);
   this->lane_.Post([&] {
     file->WriteAndSync(0, bytes, &this->lane_, [&](absl::Status) {
       file->WriteAndSync(6, bytes, &this->lane_, [&](absl::Status) { finished.count_down(); });
@@ -168,7 +168,7 @@ TYPED_TEST(FileSystemTest, BytesMayBeWrittenTwice) {
 }
 
 TYPED_TEST(FileSystemTest, BackgroundWorkRunsInOrderAndItsResultComesToTheLane) {
-  std::latch finished(1);
+  TestLatch finished(1);
   std::vector<int> order;
   absl::Status result;
   this->lane_.Post([&] {
@@ -279,8 +279,8 @@ TEST(PosixFileSystemTest, ConcurrentCreationsOfOneDirectoryAllSucceed) {
   const std::string root = ::testing::TempDir() + "/conclave_racing";
   ASSERT_TRUE(PosixFileSystem().RemoveTree(root).ok());
   constexpr int kThreads = 4;
-  std::latch ready(kThreads);
-  std::latch done(kThreads);
+  TestLatch ready(kThreads);
+  TestLatch done(kThreads);
   std::unique_ptr<PosixExecutor> threads[kThreads];
   for (std::unique_ptr<PosixExecutor>& thread : threads) {
     thread = std::make_unique<PosixExecutor>("creator");
@@ -329,7 +329,7 @@ TEST(PosixFileSystemTest, WhatFindsNoRoomIsToldFromAFailedSync) {
   PosixFileSystem fs;
   for (const bool full : {true, false}) {
     const auto file = *fs.Open(full ? "/dev/full" : "/dev/null", OpenMode::kMustExist);
-    std::latch done(1);
+    TestLatch done(1);
     file->WriteAndSync(0, "x", &lane, [&](const absl::Status& status) {
       EXPECT_FALSE(status.ok());
       EXPECT_EQ(absl::IsResourceExhausted(status), full) << status;
@@ -374,7 +374,7 @@ TEST(PosixFileSystemTest, WithoutSyncNothingIsSynced) {
     PosixFileSystem fs({.sync = sync});
     auto file = *fs.Open("/dev/null", OpenMode::kMustExist);
     absl::Status later;
-    std::latch done(1);
+    TestLatch done(1);
     file->WriteAndSync(0, "x", &lane, [&](absl::Status status) {
       later = std::move(status);
       done.count_down();

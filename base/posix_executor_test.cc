@@ -10,11 +10,11 @@
 #include <algorithm>
 #include <ctime>
 #include <future>
-#include <latch>
 #include <memory>
 #include <vector>
 
 #include "base/posix_clock.h"
+#include "base/test_latch.h"
 
 namespace conclave {
 namespace {
@@ -97,7 +97,7 @@ TEST(PosixExecutorTest, TheEndRunsWhatIsPostedAndWhatThatPosts) {
 TEST(PosixExecutorTest, TimersRunWhenDueInTheOrderOfTimeUnlessCancelled) {
   std::vector<int> order;
   Instant start, end;
-  std::latch finished(1);
+  TestLatch finished(1);
   PosixExecutor lane("test");
   lane.Post([&] {
     start = lane.Now();
@@ -117,7 +117,7 @@ TEST(PosixExecutorTest, TimersRunWhenDueInTheOrderOfTimeUnlessCancelled) {
 }
 
 TEST(PosixExecutorTest, ATimerDueAtOnceNeedsNoOtherWakeUp) {
-  std::latch finished(1);
+  TestLatch finished(1);
   PosixExecutor lane("test");
   lane.Post([&] { lane.RunAt(lane.Now(), [&] { finished.count_down(); }); });
   finished.wait();

@@ -5,9 +5,9 @@
 
 #include <functional>
 #include <future>
-#include <latch>
 
 #include "base/posix_clock.h"
+#include "base/test_latch.h"
 
 namespace conclave::core {
 namespace {
@@ -96,7 +96,7 @@ TEST(GrpcLoopTest, TasksThatRunOnOtherThreadsKeepTheLoopsGuarantees) {
   constexpr int kThreads = 4;
   constexpr int kTasks = 500;
   int count = 0;
-  std::latch timers(kThreads * kTasks);
+  TestLatch timers(kThreads * kTasks);
   const auto task = [&] {
     EXPECT_TRUE(GrpcLoop::IsCurrent(loop.get()));
     ++count;

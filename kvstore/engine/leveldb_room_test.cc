@@ -5,7 +5,6 @@
 
 #include <atomic>
 #include <chrono>
-#include <latch>
 #include <memory>
 #include <string>
 #include <thread>
@@ -13,6 +12,7 @@
 #include "base/locked_file_system.h"
 #include "base/memory_file_system.h"
 #include "base/posix_executor.h"
+#include "base/test_latch.h"
 #include "kvstore/engine/leveldb_engine.h"
 
 namespace conclave::kv {
@@ -56,7 +56,7 @@ class LevelDbRoomTest : public ::testing::Test {
     return keys;
   }
 
-  std::latch disk_goes_on_{1};  // until then no table is synced
+  TestLatch disk_goes_on_{1};  // until then no table is synced
   MemoryFileSystem disk_;
   LockedFileSystem fs_{&disk_};
   LevelDbOptions options_;
@@ -75,7 +75,7 @@ TEST_F(LevelDbRoomTest, WhoAsksIsToldOnceThereIsRoom) {
   for (int i = 0; i < kFull; ++i) Write();
   EXPECT_FALSE(engine_->HasRoom());
   Write();  // a small one after it does not wait
-  std::latch told(1);
+  TestLatch told(1);
   std::atomic<bool> early = true;
   engine_->AwaitRoom([&] {
     EXPECT_FALSE(early);
@@ -94,7 +94,7 @@ TEST_F(LevelDbRoomTest, WhoAsksIsToldOnceThereIsRoom) {
 TEST_F(LevelDbRoomTest, AFlushThatIsAskedForMeanwhileHasAllThatWasWritten) {
   Fill();
   Write();
-  std::latch asks(1);
+  TestLatch asks(1);
   other_->Post([&] {
     asks.count_down();
     engine_->Flush();

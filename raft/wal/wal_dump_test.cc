@@ -9,11 +9,11 @@
 #include <array>
 #include <atomic>
 #include <cstdio>
-#include <latch>
 #include <nlohmann/json.hpp>
 
 #include "base/posix_executor.h"
 #include "base/posix_file_system.h"
+#include "base/test_latch.h"
 #include "raft/wal/wal_world.h"
 
 namespace conclave::raft {
@@ -228,7 +228,7 @@ TEST_F(WalProgramTest, TheLogOfARunningMember) {
   auto fs = std::make_unique<PosixFileSystem>();
   std::unique_ptr<Wal> wal;
   std::atomic<bool> stop = false;
-  std::latch stopped(1);
+  TestLatch stopped(1);
   std::function<void(uint64_t)> write = [&](uint64_t index) {
     if (stop) {
       wal.reset();

@@ -1,10 +1,9 @@
 // The log on a real disk, with real threads: what the other tests prove in memory holds there too.
 #include <gtest/gtest.h>
 
-#include <latch>
-
 #include "base/posix_executor.h"
 #include "base/posix_file_system.h"
+#include "base/test_latch.h"
 #include "raft/wal/wal_world.h"
 
 namespace conclave::raft {
@@ -27,7 +26,7 @@ class WalPosixTest : public ::testing::Test {
   }
 
   void OnLane(absl::AnyInvocable<void()> call) {
-    std::latch finished(1);
+    TestLatch finished(1);
     lane_.Post([&] {
       call();
       finished.count_down();
@@ -51,7 +50,7 @@ class WalPosixTest : public ::testing::Test {
   }
   // Appends so many entries in tasks of one, without waiting in between, and waits for the last.
   void Append(uint64_t count) {
-    std::latch durable(1);
+    TestLatch durable(1);
     OnLane([&] {
       for (uint64_t left = count; left > 0; --left) {
         const uint64_t index = model_.last_index().value() + 1;

@@ -13,7 +13,6 @@
 #include <filesystem>
 #include <fstream>
 #include <iterator>
-#include <latch>
 #include <mutex>
 #include <thread>
 #include <vector>
@@ -21,6 +20,7 @@
 #include "base/manual_executor.h"
 #include "base/net/address.h"
 #include "base/posix_scoped_fd.h"
+#include "base/test_latch.h"
 #include "fmt/format.h"
 #include "kvstore/errors.h"
 #include "kvstore/proto/rpc.pb.h"
@@ -46,8 +46,8 @@ class TestOutput : public AuditOutput {
     std::string text;
     int failures = 0;
     size_t bytes_per_write = SIZE_MAX;
-    std::latch reached{1};
-    std::latch* released = nullptr;  // the first write waits for it
+    TestLatch reached{1};
+    TestLatch* released = nullptr;  // the first write waits for it
   };
   explicit TestOutput(State* state) : state_(state) {}
 
@@ -198,7 +198,7 @@ TEST_F(AuditFileTest, StandardErrorGoesByName) {
 
 TEST(AuditLogTest, AFullQueueDropsTheOldestLinesAndSaysSo) {
   ManualExecutor clock;
-  std::latch released(1);
+  TestLatch released(1);
   TestOutput::State state;
   state.released = &released;
   AuditLog log({.queue_bytes_max = 16 << 10}, &clock, std::make_unique<TestOutput>(&state));

@@ -5,12 +5,12 @@
 
 #include <chrono>
 #include <condition_variable>
-#include <latch>
 #include <memory>
 #include <mutex>
 #include <thread>
 
 #include "base/check.h"
+#include "base/test_latch.h"
 
 namespace conclave::server {
 namespace {
@@ -54,8 +54,8 @@ class CollectingOutput : public LogOutput {
 class HangingOutput : public LogOutput {
  public:
   struct Gate {
-    std::latch reached{1};
-    std::latch released{1};
+    TestLatch reached{1};
+    TestLatch released{1};
   };
   HangingOutput(std::shared_ptr<Gate> gate, std::shared_ptr<Lines> lines)
       : gate_(std::move(gate)), lines_(std::move(lines)) {}

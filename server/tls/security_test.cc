@@ -4,7 +4,6 @@
 #include <gtest/gtest.h>
 
 #include <filesystem>
-#include <latch>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -14,6 +13,7 @@
 #include "base/net/listener.h"
 #include "base/net/test_loop.h"
 #include "base/posix_file_system.h"
+#include "base/test_latch.h"
 #include "server/tls/remote_names.h"
 #include "server/tls/self_signed.h"
 #include "server/tls/test_authority.h"
@@ -89,7 +89,7 @@ class TlsSecurityTest : public ::testing::Test {
   // handshake thread, so that a slow thread does not run into other timeouts.
   bool Logs(const std::string& words) {
     return loop_.RunUntil([&] {
-      const auto turned = std::make_shared<std::latch>(1);
+      const auto turned = std::make_shared<TestLatch>(1);
       lane_.Post([turned] { turned->count_down(); });
       turned->wait();
       loop_.Skip(Milliseconds(50));
