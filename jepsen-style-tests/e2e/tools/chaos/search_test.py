@@ -142,10 +142,11 @@ class SearchTest(unittest.TestCase):
             self.assertEqual(result["verdict"], verdict, self.output)
 
     def test_a_service_may_return_late_within_its_grace_only(self):
-        for fixed, grace_s, verdict in ((1, HANG_LIMIT_S, "PASS"), (0, 2, "FAIL")):
+        # An overloaded machine excuses a short outage, so the broken service runs until its violation is certain.
+        for fixed, grace_s, length, verdict in ((1, HANG_LIMIT_S, {}, "PASS"), (0, 2, {"seconds": HANG_LIMIT_S}, "FAIL")):
             fault = {"kind": "disconnect-program", "at_s": 0.2, "for_s": 1, "members": ["w"], "grace_s": grace_s}
             properties = [{"recovers": {"key": "beat", "within": 3}}]
-            result = self.run_service(SLEEPER, properties, f"--schedule={json.dumps({'faults': [fault]})}", f"--env=FIXED={fixed}", "--reduce-time=0")
+            result = self.run_service(SLEEPER, properties, f"--schedule={json.dumps({**length, 'faults': [fault]})}", f"--env=FIXED={fixed}", "--reduce-time=0")
             self.assertEqual(result["verdict"], verdict, self.output)
 
     def test_parallel_runs_keep_their_files_apart(self):
