@@ -1,6 +1,7 @@
 #include "kvstore/mvcc/key_totals.h"
 
 #include <algorithm>
+#include <bit>
 #include <iterator>
 #include <memory>
 
@@ -51,6 +52,38 @@ auto KeyTotals::Find(Map& buckets, std::string_view key) {
   return std::prev(buckets.upper_bound(key));
 }
 
+KeyTotals::Head KeyTotals::HeadOf(std::string_view key) {
+  static_assert(std::endian::native == std::endian::little);
+  std::array<char, sizeof(Head)> bytes{};
+  key.copy(bytes.data(), bytes.size());
+  auto head = std::bit_cast<Head>(bytes);
+  for (uint64_t& part : head) part = __builtin_bswap64(part);
+  return head;
+}
+
+KeyTotals::Bucket& KeyTotals::Insert(std::string start) {
+  const auto bucket = buckets_.try_emplace(std::move(start)).first;
+  const Head head = HeadOf(bucket->first);
+  const auto next = std::next(bucket);
+  if (next == buckets_.end() || HeadOf(next->first) != head) by_head_[head] = bucket;
+  return bucket->second;
+}
+
+void KeyTotals::Erase(Buckets::iterator bucket) {
+  const auto indexed = by_head_.find(HeadOf(bucket->first));
+  if (indexed->second == bucket) {
+    indexed->second = std::prev(bucket);
+    if (HeadOf(indexed->second->first) != indexed->first) by_head_.erase(indexed);
+  }
+  buckets_.erase(bucket);
+}
+
+KeyTotals::Buckets::iterator KeyTotals::FindByHead(std::string_view key) {
+  const Head head = HeadOf(key);
+  const auto& [found_head, bucket] = *std::prev(by_head_.upper_bound(head));
+  return found_head != head ? bucket : Find(buckets_, key);
+}
+
 absl::Status KeyTotals::Load(const Engine& engine) {
   // No store holds more, and sums up to this leave room for later changes.
   constexpr int64_t kSumMax = INT64_MAX / 4;
@@ -63,7 +96,7 @@ absl::Status KeyTotals::Load(const Engine& engine) {
       return CorruptEntry("totals of the keys from", it->key().substr(1),
                           "a number of keys and their bytes");
     }
-    buckets_[std::string(it->key().substr(1))].totals = *totals;
+    Insert(std::string(it->key().substr(1))).totals = *totals;
     sum += *totals;
   }
   keys_ += sum.keys;
@@ -71,7 +104,7 @@ absl::Status KeyTotals::Load(const Engine& engine) {
 }
 
 void KeyTotals::Change(std::string_view key, const Totals& by) {
-  const auto bucket = Find(buckets_, key);
+  const auto bucket = FindByHead(key);
   Totals& totals = bucket->second.totals;
   // Only a key that was never counted makes them negative. They then stay wrong, for KeyCheck.
   const bool negative = totals.keys + by.keys < 0 || totals.bytes + by.bytes < 0;
@@ -188,7 +221,7 @@ void KeyTotals::Split(Buckets::iterator bucket, VisitKeys keys, WriteBatch& batc
   if (seen != bucket->second.totals) return;  // new totals would hide the corruption from KeyCheck
   for (auto& [start, totals] : parts) {
     PutTotals(batch, start, totals);
-    buckets_[std::move(start)].totals = totals;
+    Insert(std::move(start)).totals = totals;
   }
 }
 
@@ -204,7 +237,7 @@ bool KeyTotals::Join(Buckets::iterator& bucket, WriteBatch& batch) {
   bucket->second.totals += from->second.totals;
   PutTotals(batch, bucket->first, bucket->second.totals);
   batch.Delete(BucketKey(from->first));
-  buckets_.erase(from);
+  Erase(from);
   return true;
 }
 

@@ -5,6 +5,7 @@
 // keys. Part of KeySpace; apply lane.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <map>
 #include <optional>
@@ -12,6 +13,7 @@
 #include <string_view>
 #include <vector>
 
+#include "absl/container/btree_map.h"
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "kvstore/engine/engine.h"
@@ -114,6 +116,15 @@ class KeyTotals {
   // By the smallest key that belongs to it; the first one's is the empty key.
   using Buckets = std::map<std::string, Bucket, std::less<>>;
 
+  // The first bytes of a key, padded with zeros, as numbers that are ordered as the keys are.
+  using Head = std::array<uint64_t, 3>;
+
+  static Head HeadOf(std::string_view key);
+  // Add a bucket unless it exists, and remove one other than the first.
+  Bucket& Insert(std::string start);
+  void Erase(Buckets::iterator bucket);
+  // Returns the same bucket as Find, usually with a third of the cache misses.
+  Buckets::iterator FindByHead(std::string_view key);
   void Change(std::string_view key, const Totals& by);
   // The bucket that `key` belongs to.
   template <typename Map>
@@ -125,6 +136,8 @@ class KeyTotals {
 
   int64_t keys_ = 0;  // of all buckets
   Buckets buckets_ = {{"", {}}};
+  // For each head of a start, the last bucket that has it.
+  absl::btree_map<Head, Buckets::iterator> by_head_ = {{Head{}, buckets_.begin()}};
   std::vector<Buckets::iterator> changed_;
   std::vector<std::string> unbalanced_;  // starts
 };

@@ -3,6 +3,8 @@
 #include <gtest/gtest.h>
 
 #include <map>
+#include <string>
+#include <vector>
 
 #include "base/random.h"
 #include "base/test_scale.h"
@@ -107,6 +109,35 @@ TEST_F(KeyTotalsTest, AreRightWhateverComesAndGoes) {
     ASSERT_EQ(Of(KeySpan::From("")), Scan(KeySpan::From("")));
     if (random.OneIn(20)) Restart();
   }
+}
+
+// A change finds its bucket by the first 24 bytes of the key, if these differ from the start's.
+TEST_F(KeyTotalsTest, AreRightForKeysThatShareLongPrefixes) {
+  const std::vector<std::string> prefixes = {"",
+                                             std::string(21, '\0'),
+                                             std::string(30, '\0'),
+                                             std::string(20, 'a'),
+                                             std::string(24, 'a'),
+                                             std::string(40, '\xff')};
+  Random random(7);
+  const auto any_key = [&] {
+    return prefixes[random.Below(prefixes.size())] + Key(random.Below(3000));
+  };
+  for (int round = 0; round < Scaled(120); ++round) {
+    if (round % 40 < 25) {
+      for (int n = 0; n < 500; ++n) Put(any_key(), static_cast<int64_t>(random.Between(10, 99)));
+    } else {
+      const std::string from = any_key();
+      for (int n = 0; n < 900 && keys_.lower_bound(from) != keys_.end(); ++n) {
+        Remove(keys_.lower_bound(from)->first);
+      }
+    }
+    Write();
+    const std::string begin = any_key();
+    ASSERT_EQ(Of(KeySpan::From(begin)), Scan(KeySpan::From(begin)));
+    if (random.OneIn(20)) Restart();
+  }
+  EXPECT_GT(Buckets(), 1u);
 }
 
 TEST_F(KeyTotalsTest, AnEstimateIsOffByHalfABucketAtEitherEdge) {

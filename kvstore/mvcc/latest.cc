@@ -1,13 +1,19 @@
 #include "kvstore/mvcc/latest.h"
 
 #include <memory>
+#include <utility>
 
 #include "base/check.h"
+#include "base/text.h"
 #include "kvstore/engine/cached_only.h"
 #include "kvstore/engine/value_pointer.h"
 
 namespace conclave::kv {
 namespace {
+
+// Absent keys are forgotten when they take this much memory, counting kAbsentKeyBytes more for each.
+constexpr size_t kAbsentBytesMax = 256 << 10;
+constexpr size_t kAbsentKeyBytes = 64;
 
 // The key of a latest record's engine entry, or nothing once the iterator has left them.
 std::optional<std::string_view> KeyAt(const Iterator& it) {
@@ -34,14 +40,24 @@ bool Latest::Find(std::string_view key, std::optional<std::string_view>& record)
 }
 
 std::optional<std::string_view> Latest::Fetch(std::string_view key, Values values) const {
-  if (absent_ == key) return std::nullopt;
+  if (!absent_.empty() && absent_.contains(ToAbsl(key))) return std::nullopt;
   fetched_ = RowOf(*engine_, LatestKey(key), values);
   if (fetched_) {
     if (cache_ != nullptr) cache_->Put(key, *fetched_);
   } else if (!CachedOnly::HasMissed()) {
-    absent_ = key;  // the cache does not keep that: there is no end of such keys
+    NoteAbsent(key);  // the cache does not keep that: there is no end of such keys
   }
   return fetched_;
+}
+
+void Latest::NoteAbsent(std::string_view key) const {
+  if (absent_bytes_ >= kAbsentBytesMax) ForgetAbsent();
+  absent_.emplace(key);
+  absent_bytes_ += key.size() + kAbsentKeyBytes;
+}
+
+void Latest::ForgetAbsent() const {
+  if (std::exchange(absent_bytes_, 0) != 0) absent_.clear();
 }
 
 std::optional<std::string_view> Latest::Get(std::string_view key, Values values) const {

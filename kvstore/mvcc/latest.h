@@ -6,6 +6,7 @@
 #include <string>
 #include <string_view>
 
+#include "absl/container/flat_hash_set.h"
 #include "absl/functional/function_ref.h"
 #include "kvstore/engine/engine.h"
 #include "kvstore/mvcc/drain.h"
@@ -38,7 +39,7 @@ class Latest {
   // As Get, for one that comes before the engine is next written.
   void LookUp(std::string_view key, Values values) const { Get(key, values); }
   // The engine was written: what was absent may be there.
-  void OnWritten() { absent_.reset(); }
+  void OnWritten() { ForgetAbsent(); }
 
   // Visits the live keys of the span, ascending.
   void Scan(const KeySpan& span, Values values, VisitRecord visit) const;
@@ -49,12 +50,15 @@ class Latest {
   // What the drain or the cache says of the key; false if nothing.
   bool Find(std::string_view key, std::optional<std::string_view>& record) const;
   std::optional<std::string_view> Fetch(std::string_view key, Values values) const;
+  void NoteAbsent(std::string_view key) const;
+  void ForgetAbsent() const;
 
   const EngineReader* const engine_;
   const Drain* const drain_;
   RecordCache* const cache_;
-  // The last key that the engine did not have: a transaction asks for one again and again.
-  mutable std::optional<std::string> absent_;
+  // Recent keys that the engine did not have. A transaction looks up all its keys twice.
+  mutable absl::flat_hash_set<std::string> absent_;
+  mutable size_t absent_bytes_ = 0;
   mutable std::optional<std::string> fetched_;  // from the engine, by the last Fetch
 };
 

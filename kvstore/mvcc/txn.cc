@@ -1,8 +1,10 @@
 #include "kvstore/mvcc/txn.h"
 
 #include <algorithm>
+#include <array>
 #include <cstddef>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "base/check.h"
@@ -126,12 +128,27 @@ void LookUpIfSingle(const KeySpace& keys, const Request& request) {
   if (request.range_end().empty()) keys.latest.LookUp(request.key(), ValuesFor(request));
 }
 
+// Lets the cache misses of many puts overlap.
+void PrefetchPuts(const KeySpace& keys, const google::protobuf::RepeatedPtrField<RequestOp>& ops) {
+  constexpr int kOperationsMin = 8;
+  if (ops.size() < kOperationsMin) return;
+  std::array<std::string_view, RecordCache::kPrefetchMax> put_keys;
+  size_t count = 0;
+  for (const RequestOp& op : ops) {
+    if (op.has_request_put()) put_keys[count++] = op.request_put().key();
+    if (count == put_keys.size()) keys.cache.Prefetch({put_keys.data(), std::exchange(count, 0)});
+  }
+  keys.cache.Prefetch({put_keys.data(), count});
+}
+
 // Whether all operations of the taken branches can be carried out on the state as it is before the
 // transaction. Looks up their keys as well: what is not in memory is met here, where nothing has
 // been changed yet.
 absl::Status Check(const KeySpace& keys, const Lessor& lessor, const TxnRequest& request,
                    PathReader& path) {
-  for (const RequestOp& op : Branch(request, path.Next())) {
+  const auto& ops = Branch(request, path.Next());
+  PrefetchPuts(keys, ops);
+  for (const RequestOp& op : ops) {
     absl::Status status;
     switch (op.request_case()) {
       case RequestOp::kRequestRange:
