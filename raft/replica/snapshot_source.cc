@@ -147,9 +147,10 @@ absl::StatusOr<raft::LogStart> SnapshotSource::Position() const {
 
 // ---- Reading, in the background. ----
 
-Instant SnapshotSource::ReserveRate(size_t bytes) {
+Instant SnapshotSource::ReserveRate(const Session& session, size_t bytes) {
   const Instant now = lane_->Now();
-  return std::max(pace_.Reserve(bytes, now), limit_.Reserve(bytes, options_.bytes_per_second, now));
+  const Instant limited = limit_.Reserve(bytes, options_.bytes_per_second, now);
+  return session.is_paced ? std::max(pace_.Reserve(bytes, now), limited) : limited;
 }
 
 size_t SnapshotSource::ChunkBytesMin() const {
@@ -164,6 +165,8 @@ void SnapshotSource::ChooseChunkSize(Session& session, bool hurries) const {
   if (hurries) {
     if (round < kQuickChunk) bytes *= 2;
     if (round > 2 * kQuickChunk) bytes = 0;
+    // The member's request must not time out while the chunk waits for its turn.
+    if (options_.bytes_per_second != 0) bytes = std::min(bytes, options_.bytes_per_second / 2);
     session.chunk_bytes =
         std::max(options_.chunk_bytes, std::min(bytes, options_.hurried_chunk_bytes_max));
     return;
@@ -191,8 +194,8 @@ void SnapshotSource::ReadSoon(raft::NodeId member, Session& session) {
       observer_.is_read_replica(member) && std::ranges::any_of(sessions_, is_fetching_voter);
   ChooseChunkSize(session, hurries && !yields);
   session.is_paced = !yields && !hurries;
-  const Instant unpaced = yields ? now + kReplicaChunkPause : now;
-  const Instant at = session.is_paced ? ReserveRate(session.chunk_bytes) : unpaced;
+  const Instant earliest = yields ? now + kReplicaChunkPause : now;
+  const Instant at = std::max(earliest, ReserveRate(session, session.chunk_bytes));
   if (at <= lane_->Now()) return StartRead(member, session.id);
   SIM_REACHED("snapshot.source.rate_limited");
   lane_->RunAt(at, [this, alive = alive_, member, id = session.id] {
@@ -258,9 +261,7 @@ void SnapshotSource::Send(Session& session, std::string bytes, SlicePosition pos
   session.used = lane_->Now();
   session.answered = lane_->Now();
   // A chunk ends with a whole row, which can be larger than the chunk was meant to be.
-  if (session.is_paced && bytes.size() > session.chunk_bytes) {
-    ReserveRate(bytes.size() - session.chunk_bytes);
-  }
+  if (bytes.size() > session.chunk_bytes) ReserveRate(session, bytes.size() - session.chunk_bytes);
   Question question = *std::exchange(session.question, std::nullopt);
   question.answer(EncodeSnapshotChunkAnswer(
       {.start = session.start, .total_bytes = session.total_bytes, .chunk = std::move(bytes)},
@@ -293,12 +294,15 @@ void SnapshotSource::OnApplied(raft::LogIndex last, size_t bytes) {
   if (!sessions_.empty() && applied_bytes_ - marked >= options_.held_back_bytes_max / kMarksMax) {
     marks_.push_back({last, applied_bytes_});
   }
+  const std::string_view why =
+      options_.bytes_per_second == 0
+          ? "the transfer keeps too much of the log from being compacted"
+          : "the transfer keeps too much of the log from being compacted; raise "
+            "--snapshot-send-bytes-per-second above the rate of writes";
   for (auto it = sessions_.begin(); it != sessions_.end();) {
     const bool holds_back_too_much = HoldsBackTooMuch(it->second);
     if (holds_back_too_much) SIM_REACHED("snapshot.source.held_back_too_much");
-    it = holds_back_too_much
-             ? End(it, "the transfer keeps too much of the log from being compacted")
-             : std::next(it);
+    it = holds_back_too_much ? End(it, why) : std::next(it);
   }
   TellHeld();
 }

@@ -32,8 +32,8 @@ struct SnapshotSourceOptions {
   // One chunk travels per round trip, which a distant member's log would outgrow. So the chunks of
   // a session that hurries double up to this size, while each arrives quickly.
   size_t hurried_chunk_bytes_max = 0;
-  // A limit for all members together, besides TransferPace; 0 is none. Neither applies to a session
-  // that holds back more than half of what it may, because it would not finish in time.
+  // A limit for all members together; 0 is none. TransferPace applies too, except to a session that
+  // holds back more than half of what it may, because that would not finish in time.
   uint64_t bytes_per_second = 0;
   size_t sessions_max = 4;           // that read; one for each member, beyond it a member waits
   Duration idle_max = Seconds(60);   // since the last question, or progress after the last one
@@ -116,7 +116,7 @@ class SnapshotSource {
     std::optional<Instant> answered;  // until the next request
     Duration base_round{};   // from an answer to the next request, whatever the chunk's size
     size_t chunk_bytes = 0;  // of the present chunk
-    bool is_paced = false;   // the present chunk counts toward the rate
+    bool is_paced = false;   // the present chunk counts toward TransferPace
     // Null once the member holds the state, and needs but the log.
     std::shared_ptr<OutgoingSnapshot> view;
     // The member's log has been further from the start: it replaces a state that is wrong
@@ -145,7 +145,7 @@ class SnapshotSource {
   uint64_t HeldBackBytesMax(const Session& session) const;
   bool HoldsBackTooMuch(const Session& session) const;
   // Returns when so many more bytes may leave.
-  Instant ReserveRate(size_t bytes);
+  Instant ReserveRate(const Session& session, size_t bytes);
   size_t ChunkBytesMin() const;
   void ChooseChunkSize(Session& session, bool hurries) const;
   void ReadSoon(raft::NodeId member, Session& session);

@@ -333,18 +333,43 @@ TEST_F(SlowSourceTest, KeepsToItsRate) {
   EXPECT_FALSE(fourth->has_value());
 }
 
-TEST_F(SlowSourceTest, HurriesWhenItHoldsBackMuch) {
+TEST_F(SlowSourceTest, KeepsToItsRateWhenItHoldsBackMuch) {
   const uint64_t session = Begin();
+  source_->OnApplied(LogIndex(kEntries + 1), 5001);
+  for (int chunk = 0; chunk < 3; ++chunk) {
+    Received next = Ask({.member = kMember, .session = session});
+    Advance(Milliseconds(400));
+    EXPECT_FALSE(next->has_value());
+    Advance(Milliseconds(200));
+    ASSERT_TRUE(next->has_value());
+    EXPECT_TRUE((*next)->ok());
+  }
+}
+
+class PacedSourceTest : public SnapshotSourceTest {
+ protected:
+  PacedSourceTest() : SnapshotSourceTest({.chunk_bytes = 500, .held_back_bytes_max = 10'000}) {}
+};
+
+TEST_F(PacedSourceTest, HurriesOnlyWhenItHoldsBackMuch) {
+  const uint64_t session = Begin();
+  const auto occupy_a_second = [this] {
+    source_->pace().Reserve(source_->pace().rate(), lane_.Now());
+  };
   source_->OnApplied(LogIndex(kEntries + 1), 5000);
-  Received second = Ask({.member = kMember, .session = session});
-  Advance(Milliseconds(400));
-  EXPECT_FALSE(second->has_value()) << "half of what it may is not much";
+  occupy_a_second();
+  Received paced = Ask({.member = kMember, .session = session});
+  Advance(Milliseconds(900));
+  EXPECT_FALSE(paced->has_value()) << "half of its limit is not much";
+  Advance(Milliseconds(200));
+  ASSERT_TRUE(paced->has_value());
+
   source_->OnApplied(LogIndex(kEntries + 2), 1);
-  Received third = Ask({.member = kMember, .session = session});
-  Advance(Milliseconds(200));  // the second's turn has come
-  ASSERT_TRUE((*third)->ok());
-  EXPECT_TRUE(AskNow({.member = kMember, .session = session}).ok());
-  EXPECT_TRUE(AskNow({.member = kMember, .session = session}).ok());
+  occupy_a_second();
+  Received hurried = Ask({.member = kMember, .session = session});
+  Advance(Milliseconds(1));
+  ASSERT_TRUE(hurried->has_value());
+  EXPECT_TRUE((*hurried)->ok());
 }
 
 class SnapshotFloorTest : public SnapshotSourceTest {
