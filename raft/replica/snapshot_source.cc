@@ -193,6 +193,8 @@ void SnapshotSource::ReadSoon(raft::NodeId member, Session& session) {
   const bool yields =
       observer_.is_read_replica(member) && std::ranges::any_of(sessions_, is_fetching_voter);
   ChooseChunkSize(session, hurries && !yields);
+  // Its chunks would take a fixed limit away from the voter.
+  if (yields && options_.bytes_per_second != 0) session.chunk_bytes = ChunkBytesMin();
   session.is_paced = !yields && !hurries;
   const Instant earliest = yields ? now + kReplicaChunkPause : now;
   const Instant at = std::max(earliest, ReserveRate(session, session.chunk_bytes));
@@ -297,8 +299,8 @@ void SnapshotSource::OnApplied(raft::LogIndex last, size_t bytes) {
   const std::string_view why =
       options_.bytes_per_second == 0
           ? "the transfer keeps too much of the log from being compacted"
-          : "the transfer keeps too much of the log from being compacted; raise "
-            "--snapshot-send-bytes-per-second above the rate of writes";
+          : "the transfer keeps too much of the log from being compacted; if "
+            "--snapshot-send-bytes-per-second limits it, raise that above the rate of writes";
   for (auto it = sessions_.begin(); it != sessions_.end();) {
     const bool holds_back_too_much = HoldsBackTooMuch(it->second);
     if (holds_back_too_much) SIM_REACHED("snapshot.source.held_back_too_much");

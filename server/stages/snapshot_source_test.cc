@@ -346,6 +346,25 @@ TEST_F(SlowSourceTest, KeepsToItsRateWhenItHoldsBackMuch) {
   }
 }
 
+class LimitedSourceTest : public SnapshotSourceTest {
+ protected:
+  LimitedSourceTest()
+      : SnapshotSourceTest(
+            {.chunk_bytes = 1200, .chunk_bytes_min = 150, .bytes_per_second = 10'000'000}) {}
+};
+
+TEST_F(LimitedSourceTest, AReplicaTakesLittleOfTheLimitOnlyWhileAVoterFetches) {
+  const NodeId replica = AddReplica(11);
+  const SnapshotChunkRequest request{.member = replica, .session = Begin(replica)};
+  for (int round = 0; round < 4; ++round) ASSERT_TRUE(AskNow(request).ok());
+  EXPECT_GT(AskNow(request)->chunk.size(), 1000u);
+  Begin();
+  Received yielding = Ask(request);
+  Advance(Milliseconds(500));
+  ASSERT_TRUE(yielding->has_value());
+  EXPECT_LT((**yielding)->chunk.size(), 400u);
+}
+
 class PacedSourceTest : public SnapshotSourceTest {
  protected:
   PacedSourceTest() : SnapshotSourceTest({.chunk_bytes = 500, .held_back_bytes_max = 10'000}) {}
