@@ -46,6 +46,11 @@ class KeyTotals {
   static constexpr int64_t kSplitInto = 256;
   static constexpr int64_t kMergeBelow = 64;
 
+  KeyTotals() = default;
+  // It holds iterators into its own map, so it cannot be copied.
+  KeyTotals(KeyTotals&&) = default;
+  KeyTotals& operator=(KeyTotals&&) = default;
+
   // Reads what the engine holds. DataLoss if it is no totals.
   absl::Status Load(const Engine& engine);
 

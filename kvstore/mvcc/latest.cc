@@ -11,7 +11,7 @@
 namespace conclave::kv {
 namespace {
 
-// Absent keys are forgotten when they take this much memory, counting kAbsentKeyBytes more for each.
+// Absent keys are forgotten when they take this much memory, with kAbsentKeyBytes more for each.
 constexpr size_t kAbsentBytesMax = 256 << 10;
 constexpr size_t kAbsentKeyBytes = 64;
 
