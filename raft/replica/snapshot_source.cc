@@ -31,9 +31,13 @@ constexpr Duration kShortOnLink = Milliseconds(30);
 // A narrow link delays every round, and a busy machine only some.
 constexpr int kSlowRoundsMax = 3;
 
-bool IsSentWhole(size_t bytes, size_t chunk_bytes) { return bytes <= 2 * chunk_bytes; }
+constexpr std::string_view kRetainsTooMuch =
+    "the transfer keeps too much of the log from being compacted";
+constexpr std::string_view kSlowerThanWrites =
+    "the transfer keeps too much of the log from being compacted; raise the sender's "
+    "--snapshot-send-bytes-per-second above the rate of writes";
 
-absl::Status SessionIsOver() { return absl::NotFoundError("unknown snapshot session"); }
+bool IsSentWhole(size_t bytes, size_t chunk_bytes) { return bytes <= 2 * chunk_bytes; }
 
 // What a peer is known to hold of what is committed, which no leader can take back; nothing if this
 // member does not lead.
@@ -85,12 +89,12 @@ absl::StatusOr<SnapshotSource::Session*> SnapshotSource::FindOrBegin(
     const SnapshotChunkRequest& request) {
   const auto before = sessions_.find(request.member);
   if (before != sessions_.end() && before->second.number == request.session) {
-    if (before->second.view == nullptr) return SessionIsOver();
+    if (before->second.view == nullptr) return ErrSessionEnded(request.member, request.session);
     return &before->second;
   }
   if (!request.after_key.empty()) {
     SIM_REACHED("snapshot.source.session_is_over");
-    return SessionIsOver();
+    return ErrSessionEnded(request.member, request.session);
   }
   absl::StatusOr<raft::LogStart> start = Position();
   if (!start.ok()) return start.status();
@@ -109,6 +113,7 @@ absl::StatusOr<SnapshotSource::Session*> SnapshotSource::FindOrBegin(
     }
     End(replica, "a voter needs a snapshot, and has priority over read replicas");
   }
+  ended_.erase(request.member);
   Session& session = sessions_[request.member];
   session.id = ++stats_.begun;
   session.number = request.session;
@@ -130,6 +135,12 @@ absl::StatusOr<SnapshotSource::Session*> SnapshotSource::FindOrBegin(
   return &session;
 }
 
+absl::Status SnapshotSource::ErrSessionEnded(raft::NodeId member, uint64_t number) const {
+  const auto ended = ended_.find(member);
+  const bool is_known = ended != ended_.end() && ended->second.number == number;
+  return absl::NotFoundError(is_known ? ended->second.why : "unknown snapshot session");
+}
+
 // The core forgets what it knows of an entry when its log begins later, as after a snapshot was
 // installed here, and may then for a moment have another one in its place: the state never errs.
 absl::StatusOr<raft::LogStart> SnapshotSource::Position() const {
@@ -147,10 +158,12 @@ absl::StatusOr<raft::LogStart> SnapshotSource::Position() const {
 
 // ---- Reading, in the background. ----
 
-Instant SnapshotSource::ReserveRate(const Session& session, size_t bytes) {
+Instant SnapshotSource::ReserveRate(Session& session, size_t bytes) {
   const Instant now = lane_->Now();
+  const Instant paced = session.is_paced ? pace_.Reserve(bytes, now) : now;
   const Instant limited = limit_.Reserve(bytes, options_.bytes_per_second, now);
-  return session.is_paced ? std::max(pace_.Reserve(bytes, now), limited) : limited;
+  if (limited > paced) session.was_limited = true;
+  return std::max(paced, limited);
 }
 
 size_t SnapshotSource::ChunkBytesMin() const {
@@ -278,7 +291,8 @@ SnapshotSource::Session* SnapshotSource::Find(raft::NodeId member, uint64_t id) 
 }
 
 uint64_t SnapshotSource::HeldBackBytesMax(const Session& session) const {
-  if (lane_->Now() - session.begun < Seconds(10)) return options_.held_back_bytes_max;
+  const bool is_young = lane_->Now() - session.begun < Seconds(10);
+  if (is_young || session.was_limited) return options_.held_back_bytes_max;
   const uint64_t useful =
       std::max<uint64_t>(4 * session.total_bytes, options_.held_back_bytes_floor);
   return std::min<uint64_t>(useful, options_.held_back_bytes_max);
@@ -296,14 +310,10 @@ void SnapshotSource::OnApplied(raft::LogIndex last, size_t bytes) {
   if (!sessions_.empty() && applied_bytes_ - marked >= options_.held_back_bytes_max / kMarksMax) {
     marks_.push_back({last, applied_bytes_});
   }
-  const std::string_view why =
-      options_.bytes_per_second == 0
-          ? "the transfer keeps too much of the log from being compacted"
-          : "the transfer keeps too much of the log from being compacted; if "
-            "--snapshot-send-bytes-per-second limits it, raise that above the rate of writes";
   for (auto it = sessions_.begin(); it != sessions_.end();) {
     const bool holds_back_too_much = HoldsBackTooMuch(it->second);
     if (holds_back_too_much) SIM_REACHED("snapshot.source.held_back_too_much");
+    const std::string_view why = it->second.was_limited ? kSlowerThanWrites : kRetainsTooMuch;
     it = holds_back_too_much ? End(it, why) : std::next(it);
   }
   TellHeld();
@@ -326,7 +336,8 @@ SnapshotSource::Sessions::iterator SnapshotSource::End(Sessions::iterator sessio
   observer_.log(fmt::format("the snapshot for member {} as of entry {} {}: {}",
                             HexId(session->first), ended.start.index.value(),
                             sent ? "is done" : "was aborted", why));
-  if (ended.question) ended.question->answer(SessionIsOver());
+  if (!sent) ended_[session->first] = {ended.number, std::string(why)};
+  if (ended.question) ended.question->answer(ErrSessionEnded(session->first, ended.number));
   return sessions_.erase(session);
 }
 

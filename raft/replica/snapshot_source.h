@@ -42,7 +42,7 @@ struct SnapshotSourceOptions {
   // member has got to. Beyond it the session is given up.
   size_t held_back_bytes_max = 512 << 20;
   // After 10 s, the limit falls to four times the snapshot's size, but not below this. A new
-  // snapshot is then much cheaper than the log.
+  // snapshot is then much cheaper than the log, unless bytes_per_second slows it down.
   size_t held_back_bytes_floor = SIZE_MAX;
   // Both limits rise to the bytes that the session has sent, but not above this.
   size_t held_back_bytes_ceiling = 0;
@@ -114,9 +114,10 @@ class SnapshotSource {
     Instant begun;
     Instant used;
     std::optional<Instant> answered;  // until the next request
-    Duration base_round{};   // from an answer to the next request, whatever the chunk's size
-    size_t chunk_bytes = 0;  // of the present chunk
-    bool is_paced = false;   // the present chunk counts toward TransferPace
+    Duration base_round{};     // from an answer to the next request, whatever the chunk's size
+    size_t chunk_bytes = 0;    // of the present chunk
+    bool is_paced = false;     // the present chunk counts toward TransferPace
+    bool was_limited = false;  // bytes_per_second has delayed a chunk
     // Null once the member holds the state, and needs but the log.
     std::shared_ptr<OutgoingSnapshot> view;
     // The member's log has been further from the start: it replaces a state that is wrong
@@ -132,10 +133,16 @@ class SnapshotSource {
     raft::LogIndex index;
     uint64_t bytes;
   };
+  struct Ended {
+    uint64_t number = 0;
+    std::string why;
+  };
   using Sessions = std::map<raft::NodeId, Session>;
 
   // The member's session of that number, which may begin with this question.
   absl::StatusOr<Session*> FindOrBegin(const SnapshotChunkRequest& request);
+  // Returns NotFound, with the reason if it is known, so that the member's log has it too.
+  absl::Status ErrSessionEnded(raft::NodeId member, uint64_t number) const;
   absl::StatusOr<raft::LogStart> Position() const;
   // Of the log, for its member alone.
   uint64_t HeldBackBytes(const Session& session) const {
@@ -145,7 +152,7 @@ class SnapshotSource {
   uint64_t HeldBackBytesMax(const Session& session) const;
   bool HoldsBackTooMuch(const Session& session) const;
   // Returns when so many more bytes may leave.
-  Instant ReserveRate(const Session& session, size_t bytes);
+  Instant ReserveRate(Session& session, size_t bytes);
   size_t ChunkBytesMin() const;
   void ChooseChunkSize(Session& session, bool hurries) const;
   void ReadSoon(raft::NodeId member, Session& session);
@@ -174,6 +181,7 @@ class SnapshotSource {
   Observer observer_;
 
   Sessions sessions_;
+  std::map<raft::NodeId, Ended> ended_;  // until the member begins another session
   TransferPace pace_;
   RateLimit limit_;
   uint64_t applied_bytes_ = 0;

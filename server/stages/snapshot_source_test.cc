@@ -336,14 +336,13 @@ TEST_F(SlowSourceTest, KeepsToItsRate) {
 TEST_F(SlowSourceTest, KeepsToItsRateWhenItHoldsBackMuch) {
   const uint64_t session = Begin();
   source_->OnApplied(LogIndex(kEntries + 1), 5001);
-  for (int chunk = 0; chunk < 3; ++chunk) {
-    Received next = Ask({.member = kMember, .session = session});
-    Advance(Milliseconds(400));
-    EXPECT_FALSE(next->has_value());
-    Advance(Milliseconds(200));
-    ASSERT_TRUE(next->has_value());
-    EXPECT_TRUE((*next)->ok());
+  const Instant begun = lane_.Now();
+  for (int chunk = 0; chunk < 4; ++chunk) {
+    const Received next = Ask({.member = kMember, .session = session});
+    for (int step = 0; step < 100 && !next->has_value(); ++step) Advance(Milliseconds(10));
+    ASSERT_TRUE(next->has_value() && (*next)->ok());
   }
+  EXPECT_GE(lane_.Now() - begun, Seconds(2));
 }
 
 class LimitedSourceTest : public SnapshotSourceTest {
@@ -403,8 +402,32 @@ TEST_F(SnapshotFloorTest, AnOldSessionRetainsOnlyAFewTimesItsSnapshot) {
   EXPECT_TRUE(Lives(session));
   const uint64_t young = Begin(NodeId(3));
   source_->OnApplied(LogIndex(kEntries + 2), 5 * store_->SizeBytes());
-  EXPECT_FALSE(Lives(session));
+  EXPECT_EQ(AskNow({.member = kMember, .session = session, .after_key = "k"}).status(),
+            absl::NotFoundError("the transfer keeps too much of the log from being compacted"));
   EXPECT_TRUE(Lives(young, NodeId(3)));
+}
+
+class LimitedFloorTest : public SnapshotSourceTest {
+ protected:
+  LimitedFloorTest()
+      : SnapshotSourceTest({.chunk_bytes = 300,
+                            .bytes_per_second = 1000,
+                            .held_back_bytes_max = 1 << 20,
+                            .held_back_bytes_floor = 1}) {}
+
+  std::string ErrorOf(uint64_t session) {
+    return AskNow({.member = kMember, .session = session, .after_key = "k"}).status().ToString();
+  }
+};
+
+TEST_F(LimitedFloorTest, ATransferThatTheLimitSlowsDownEndsOnlyAtTheMemoryLimitAndSaysWhy) {
+  const uint64_t session = Begin();
+  Ask({.member = kMember, .session = session});
+  for (int second = 0; second < 10; ++second) Advance(Seconds(1));
+  source_->OnApplied(LogIndex(kEntries + 1), 1 << 20);
+  EXPECT_TRUE(Lives(session));
+  source_->OnApplied(LogIndex(kEntries + 2), 1);
+  EXPECT_NE(ErrorOf(session).find("--snapshot-send-bytes-per-second"), std::string::npos);
 }
 
 }  // namespace
