@@ -84,8 +84,8 @@ void DrawSnapshots(Random random, const NetworkOptions& network, MemberOptions& 
   fetcher.source_lost_after = Seconds(OneOf<int64_t>(random, {1, 10}));
   fetcher.rest = Milliseconds(OneOf<int64_t>(random, {10, 1000}));
   fetcher.unwanted_after = Seconds(OneOf<int64_t>(random, {2, 60}));
-  // Most rows exceed the first chunks then, and travel in slices.
-  if (Chance(random, 50)) source.chunk_bytes_min = 16;
+  // Most rows exceed the first chunks then. Only LevelDB's members take those in slices.
+  if (member.leveldb) source.chunk_bytes_min = 16;
   // With small chunks that take long, every transfer would hold back too much log and be aborted.
   if (TimeOfChunk(member) > Milliseconds(200) || SlowPartOfRoundTrip(network) > Milliseconds(50)) {
     source.chunk_bytes = source.chunk_bytes_min = 64 << 10;
