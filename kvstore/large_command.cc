@@ -156,6 +156,7 @@ std::optional<ApplyResult> MvccStore::FinishLarge(uint64_t index, bool want_resp
     keys_->revision = large->revision;
     keys_->kept_bytes = large->kept_bytes;
     keys_->totals = std::move(large->totals);
+    spans_.Attach(keys_.get());
     keys_->latest.OnWritten();
     if (!SEEDED_BUG(kLargeDeleteKeepsCache)) keys_->cache.Clear();
     unpublished_ = large;

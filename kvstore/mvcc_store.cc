@@ -113,7 +113,9 @@ MvccStore::MvccStore(Engine* engine, const StoreOptions& options, Lessor::Loadin
             options.session_end_nodes_max),
       results_(options.results),
       watches_(WatchHub::New(options.watch, this, options.seed,
-                             [this] { return NewHistoryView(*engine_); })) {}
+                             [this] { return NewHistoryView(*engine_); })) {
+  spans_.Attach(keys_.get());
+}
 
 // ---- Start. ----
 
@@ -326,6 +328,7 @@ absl::Status MvccStore::Adopt(Engine* engine) {
   const OperationCounts counts = keys_->counts;
   keys_ = std::make_unique<KeySpace>(engine, options_.record_cache_bytes);
   keys_->counts = counts;
+  spans_.Attach(keys_.get());
   large_ = nullptr;
   members_ = {};
   alarms_ = {};

@@ -17,6 +17,7 @@
 #include "kvstore/mvcc/key_space.h"
 #include "kvstore/mvcc/read_allowance.h"
 #include "kvstore/mvcc/request_keys.h"
+#include "kvstore/mvcc/span_totals.h"
 #include "kvstore/result_table.h"
 #include "kvstore/store.h"
 #include "kvstore/tree/tree.h"
@@ -105,6 +106,7 @@ class MvccStore final : public Store {
   WatchHub& watches() override { return *watches_; }
   AuthStore& auth() override { return auth_; }
   tree::Tree& tree() override { return tree_; }
+  SpanTotals& spans() override { return spans_; }
 
   bool CompactStep() override;
   int64_t compacted_physically() const override { return keys_->compaction.finished; }
@@ -193,6 +195,7 @@ class MvccStore final : public Store {
   const StoreOptions options_;
   Engine* engine_;
   std::unique_ptr<KeySpace> keys_;  // of engine_
+  SpanTotals spans_;
   Lessor lessor_;
   tree::Tree tree_;
   class Members members_;

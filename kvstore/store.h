@@ -37,6 +37,8 @@
 
 namespace conclave::kv {
 
+class SpanTotals;
+
 namespace tree {
 class Tree;
 }
@@ -300,6 +302,7 @@ class Store : public History {
   virtual WatchHub& watches() = 0;
   virtual AuthStore& auth() = 0;
   virtual tree::Tree& tree() = 0;
+  virtual SpanTotals& spans() = 0;
 
   // ---- Compaction of revisions, in the background. ----
 

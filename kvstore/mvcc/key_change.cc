@@ -5,6 +5,7 @@
 #include "base/seeded_bug.h"
 #include "kvstore/kv_encoding.h"
 #include "kvstore/mvcc/kept_bytes.h"
+#include "kvstore/mvcc/span_totals.h"
 
 namespace conclave::kv {
 namespace {
@@ -47,7 +48,9 @@ void WriteChange(const EventView& event, const ReplacedRecord& replaced, KeySpac
   if (event.is_delete) {
     keys.drain.DeleteLatest(event.key);
     WriteEvent(event, keys);
-    if (replaced.exists()) keys.totals.Remove(event.key, replaced.listed_bytes);
+    if (!replaced.exists()) return;
+    keys.totals.Remove(event.key, replaced.listed_bytes);
+    if (keys.spans != nullptr) keys.spans->Change(event.key, {-1, -replaced.listed_bytes});
     return;
   }
   SetRecordHead(event.record, keys.scratch);
@@ -58,6 +61,10 @@ void WriteChange(const EventView& event, const ReplacedRecord& replaced, KeySpac
     keys.totals.Add(event.key, listed_bytes);
   } else if (!SEEDED_BUG(kPutOfOtherSizeNotTold)) {
     keys.totals.Grow(event.key, listed_bytes - replaced.listed_bytes);
+  }
+  if (keys.spans != nullptr) {
+    keys.spans->Change(event.key,
+                       {replaced.exists() ? 0 : 1, listed_bytes - replaced.listed_bytes});
   }
 }
 

@@ -30,6 +30,8 @@ struct CompactionProgress {
   bool unsaved = false;  // changed by an entry of the drain; the next batch takes it along
 };
 
+class SpanTotals;
+
 struct KeySpace {
   // `cache_bytes` bounds the record cache.
   KeySpace(Engine* storage, size_t cache_bytes)
@@ -48,8 +50,9 @@ struct KeySpace {
   Past past;
   const std::shared_ptr<CountCache> past_counts = std::make_shared<CountCache>();
   KeyTotals totals;
-  uint64_t kept_bytes = 0;    // kept_bytes.h
-  uint64_t replaced_sum = 0;  // of the records that the present entry replaces or deletes
+  SpanTotals* spans = nullptr;  // null if no spans are counted
+  uint64_t kept_bytes = 0;      // kept_bytes.h
+  uint64_t replaced_sum = 0;    // of the records that the present entry replaces or deletes
 
   mutable OperationCounts counts;
 

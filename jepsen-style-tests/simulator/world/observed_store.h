@@ -151,6 +151,7 @@ class ObservedStore final : public kv::Store {
   kv::Lessor& lessor() override { return store_->lessor(); }
   kv::AuthStore& auth() override { return store_->auth(); }
   kv::tree::Tree& tree() override { return store_->tree(); }
+  kv::SpanTotals& spans() override { return store_->spans(); }
   kv::WatchHub& watches() override { return store_->watches(); }
 
   bool CompactStep() override;
