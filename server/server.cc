@@ -21,6 +21,7 @@
 #include "server/logging/log.h"
 #include "server/membership/startup/data_marks.h"
 #include "server/membership/startup/socket_join_transport.h"
+#include "server/metrics/quota_metrics.h"
 #include "server/ofrep/ofrep_routes.h"
 #include "server/security.h"
 #include "server/server_options.h"
@@ -271,6 +272,7 @@ absl::Status Server::StartClients() {
       config_, member_->methods(), loop_, node_, peers_.get(), storage_, &member_->reply_budget(),
       request_memory_.get(), member_->context().autopilot, locator_);
   AddTlsMetricsOf(security_->expiry(), telemetry_->registry());
+  AddQuotaMetrics(telemetry_->registry(), [this] { return member_->context().quotas->Usage(); });
 
   ServerContext shared;
   shared.loop = loop_;

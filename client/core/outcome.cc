@@ -103,7 +103,11 @@ bool IsPassing(const absl::Status& status) { return Classify(status) == ErrorCla
 
 bool IsRateLimited(const absl::Status& status) { return Says(status, "conclave: rate limit"); }
 
-bool IsOutOfSpace(const absl::Status& status) { return Says(status, "database space exceeded"); }
+bool IsOutOfSpace(const absl::Status& status) {
+  return Says(status, "database space exceeded") || IsOverQuota(status);
+}
+
+bool IsOverQuota(const absl::Status& status) { return Says(status, "conclave: quota exceeded"); }
 
 bool IsResult(const absl::Status& status) {
   // Who is refused for his token is told nothing of an earlier attempt.

@@ -45,6 +45,8 @@ bool IsPassing(const absl::Status& status);
 bool IsRateLimited(const absl::Status& status);
 // The store has no room. It does again once somebody has made some.
 bool IsOutOfSpace(const absl::Status& status);
+// Returns true if the cause of IsOutOfSpace is the quota of a prefix.
+bool IsOverQuota(const absl::Status& status);
 // The member that answered is of no use now; another may be.
 bool IsMembersOwn(const absl::Status& status);
 // The state machine's own word, which settles what became of all attempts; OK is.

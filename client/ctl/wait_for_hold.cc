@@ -170,8 +170,8 @@ std::string HoldWaiter::Describe(const absl::StatusOr<Listing>& queue) const {
     case Obstacle::kNone:
       break;
   }
-  return "the cluster has not accepted the request; check `conclavectl alarm list` and the rate "
-         "limits";
+  return "the cluster has not accepted the request; check `conclavectl alarm list`, the quotas "
+         "in `conclavectl usage`, and the rate limits";
 }
 
 void HoldWaiter::Report(const absl::StatusOr<Listing>& queue) {

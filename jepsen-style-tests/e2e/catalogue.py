@@ -143,6 +143,7 @@ add("ctl_namespace", "e2e", "e2e.client.ctl.namespace_test", f"{CTL} conclave-ba
 add("ctl_raise_revision", "e2e", "e2e.client.ctl.raise_revision_test", f"{CTL} conclave-backup conclave-snapshot", "etcd protoc")
 add("ctl_reconnect", "e2e", "e2e.client.ctl.reconnect_test", f"{CTL} conclave-backup conclave-bench")
 add("ctl_undelete", "e2e", "e2e.client.ctl.undelete_test", CTL, "protoc")
+add("quotas", "e2e load", "e2e.api.quotas_test", CTL, "protoc")
 add("ctl_usage", "e2e", "e2e.client.ctl.usage_test", CTL)
 add("ctl_doctor_elections", "e2e", "e2e.client.ctl.doctor_elections_test", CTL, "etcdctl")
 add("ctl_doctor_backup", "e2e", "e2e.client.ctl.doctor_backup_test", f"{CTL} conclave-backup libconclave_faults.so")

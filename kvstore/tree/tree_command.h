@@ -28,7 +28,7 @@ struct Command {
   // A write, resume or close does nothing unless this is the session's current connection.
   int64_t connection = 0;
   int64_t time_ms = 0;                  // the proposer's time of day
-  bool out_of_space = false;            // the proposer's store has reached its quota
+  bool out_of_space = false;            // the proposer has found the store or a path full
   int32_t timeout_ms = 0;               // for kOpen
   std::string_view password_hash = {};  // for kOpen
   Identities caller = {};

@@ -32,17 +32,6 @@ bool IsValidMode(const Operation& create) {
          create.ttl_ms <= kTtlMillisecondsMax;
 }
 
-bool IsSequential(int32_t mode) {
-  return mode == kSequential || mode == kEphemeralSequential || mode == kTtlSequential;
-}
-
-NodeKind KindOf(const Operation& create) {
-  if (create.op == Op::kCreateContainer) return NodeKind::kContainer;
-  if (create.op == Op::kCreateTtl) return NodeKind::kTtl;
-  const bool ephemeral = create.flags == kEphemeral || create.flags == kEphemeralSequential;
-  return ephemeral ? NodeKind::kEphemeral : NodeKind::kPersistent;
-}
-
 // Creates and deletes check no more than this before they look for the parent.
 bool HasParent(std::string_view path) {
   return path.find('/') != path.npos && path.find('\0') == path.npos;
@@ -200,6 +189,17 @@ Error RunMulti(const Request& multi, Writer& writer, std::string& out) {
 }
 
 }  // namespace
+
+bool IsSequential(int32_t mode) {
+  return mode == kSequential || mode == kEphemeralSequential || mode == kTtlSequential;
+}
+
+NodeKind KindOf(const Operation& create) {
+  if (create.op == Op::kCreateContainer) return NodeKind::kContainer;
+  if (create.op == Op::kCreateTtl) return NodeKind::kTtl;
+  const bool ephemeral = create.flags == kEphemeral || create.flags == kEphemeralSequential;
+  return ephemeral ? NodeKind::kEphemeral : NodeKind::kPersistent;
+}
 
 Reply RunWrite(std::string_view bytes, const WriteContext& context, Draft& draft) {
   Reply reply;

@@ -8,6 +8,7 @@
 #include "kvstore/tree/acl.h"
 #include "kvstore/tree/draft.h"
 #include "kvstore/tree/reply.h"
+#include "kvstore/tree/requests.h"
 
 namespace conclave::kv::tree {
 
@@ -17,6 +18,11 @@ struct WriteContext {
   int64_t time_ms = 0;
   bool out_of_space = false;  // only deletes and checks are allowed
 };
+
+// Returns true if a create with these flags appends a sequence number to its path.
+bool IsSequential(int32_t mode);
+// Returns the kind of the node that a create makes.
+NodeKind KindOf(const Operation& create);
 
 // Runs one request, which is an opcode and its fields. It becomes one revision of `draft`, or
 // changes nothing.

@@ -3,8 +3,8 @@ conclave_library(conclave_api_requests
   SOURCES
     common/admission.cc common/audited_call.cc common/authentication.cc common/inner_call.cc common/leader_guard.cc common/paced_answer.cc
     common/client_redirect.cc common/paced_range.cc common/range_reply.cc common/reply_admission.cc common/service.cc kv/kv_service.cc kv/txn_reply.cc
-    kv/watch_service.cc leases/lease_keeper.cc leases/lease_limit.cc leases/lease_service.cc
-  DEPS conclave_audit conclave_auth conclave_limits conclave_peer_protos conclave_reply_budget conclave_rpc conclave_stages)
+    kv/quota_admission.cc kv/watch_service.cc leases/lease_keeper.cc leases/lease_limit.cc leases/lease_service.cc
+  DEPS conclave_audit conclave_auth conclave_limits conclave_peer_protos conclave_quotas conclave_reply_budget conclave_rpc conclave_stages)
 
 conclave_library(conclave_api
   SOURCES
@@ -44,6 +44,7 @@ conclave_test(conclave_api_test
   DEPS conclave_api_testing ONE_THREAD)
 conclave_test(blocking_keys_test SOURCES locks/blocking_keys_test.cc DEPS conclave_api_testing ONE_THREAD)
 conclave_test(client_redirect_test SOURCES common/client_redirect_test.cc DEPS conclave_api_testing ONE_THREAD)
+conclave_test(quota_admission_test SOURCES kv/quota_admission_test.cc DEPS conclave_api_testing ONE_THREAD)
 conclave_test(reply_admission_test SOURCES common/reply_admission_test.cc DEPS conclave_api_testing ONE_THREAD)
 # The same code with the bugs that can be switched on.
 conclave_test(api_seeded_bugs_test

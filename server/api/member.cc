@@ -9,6 +9,7 @@
 #include "server/api/maintenance/backup_service.h"
 #include "server/api/maintenance/revision_service.h"
 #include "server/api/maintenance/roster_service.h"
+#include "server/limits/rate_limits.h"
 #include "server/zookeeper/service.h"
 
 namespace conclave::server {
@@ -35,6 +36,7 @@ zookeeper::Context ZooKeeperContextOf(const ApiContext& api, zookeeper::Options 
   return {.options = std::move(options),
           .node = api.node,
           .reply_budget = api.reply_budget,
+          .quotas = api.quotas,
           .rate_limits = api.rate_limits,
           .audit_log = api.audit_log,
           .extend = extend,
@@ -57,6 +59,7 @@ Member::Member(MemberOptions options, std::unique_ptr<Node> node, PeerCalls* pee
       client_redirect_(node_.get(), peers, std::move(options.ask_to_reconnect)),
       leases_(node_.get(), peers),
       lease_limit_(node_.get()),
+      quotas_(node_.get()),
       members_(options.membership, node_.get(), peers),
       member_statuses_(&options_, node_.get(), peers),
       peer_features_(node_.get(), peers),
@@ -71,6 +74,7 @@ Member::Member(MemberOptions options, std::unique_ptr<Node> node, PeerCalls* pee
                .client_redirect = &client_redirect_,
                .lease_keeper = &leases_,
                .lease_limit = &lease_limit_,
+               .quotas = &quotas_,
                .member_keeper = &members_,
                .autopilot = &autopilot_,
                .member_statuses = &member_statuses_,
@@ -85,6 +89,9 @@ Member::Member(MemberOptions options, std::unique_ptr<Node> node, PeerCalls* pee
                .options = &options_} {
   node_->AddObserver(this);
   if (options.observer != nullptr) node_->AddObserver(options.observer);
+  if (options.rate_limits != nullptr) {
+    options.rate_limits->ObserveQuotas(std::bind_front(&PrefixQuotas::SetRules, &quotas_));
+  }
   AddKvService(inner_methods_, WithoutLimits(context_));
   AddLeaseService(inner_methods_, WithoutLimits(context_));
   AddKvService(methods_, context_);
@@ -114,7 +121,9 @@ Member::Member(MemberOptions options, std::unique_ptr<Node> node, PeerCalls* pee
   node_->AddObserver(rollouts_.get());
 }
 
-Member::~Member() = default;
+Member::~Member() {
+  if (context_.rate_limits != nullptr) context_.rate_limits->ObserveQuotas(nullptr);
+}
 
 void Member::OnRoleChange(const raft::RoleChange& change) {
   leader_guard_.OnRoleChange(change);

@@ -18,6 +18,7 @@
 #include "server/api/maintenance/diagnosis_service.h"
 #include "server/api/maintenance/member_statuses.h"
 #include "server/auth/work_queue.h"
+#include "server/limits/prefix_quotas.h"
 #include "server/membership/leader/autopilot.h"
 #include "server/membership/leader/member_keeper.h"
 #include "server/membership/peer_features.h"
@@ -77,6 +78,7 @@ class Member : private NodeObserver {
   ClientRedirect client_redirect_;
   LeaseKeeper leases_;
   LeaseLimit lease_limit_;
+  PrefixQuotas quotas_;
   MemberKeeper members_;
   MemberStatuses member_statuses_;
   PeerFeatures peer_features_;

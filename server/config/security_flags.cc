@@ -171,7 +171,8 @@ constexpr Flag kSecurityFlags[] = {
     {.name = "rate-limits-file",
      .group = G::kAuth,
      .target = &C::rate_limits_file,
-     .help = "Path of a YAML or JSON file with client rate limits. It is reloaded when it changes.",
+     .help =
+         "Path of a YAML or JSON file with rate limits and quotas. It is reloaded when it changes.",
      .differs = kNotInEtcd},
     {.name = "audit-log",
      .group = G::kAuth,

@@ -31,7 +31,7 @@ std::vector<std::string> MembersWithoutVitals(const ClusterFacts& facts);
 
 // Returns the checks of the network, disks, data, compaction, versions and clocks.
 std::vector<Check> ResourceChecks(const ClusterFacts& facts);
-// Returns the checks of zones, spares and large leases.
+// Returns the checks of zones, spares, large leases and the quotas of prefixes.
 std::vector<Check> ContainmentChecks(const ClusterFacts& facts,
                                      const conclavepb::RosterResponse& roster);
 // Returns the checks of certificates, trust and authentication.

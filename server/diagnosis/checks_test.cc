@@ -434,6 +434,26 @@ TEST(DiagnosisTest, ASpareWithASmallerQuotaIsReported) {
   EXPECT_THAT(Found(facts), ElementsAre("spares"));
 }
 
+TEST(DiagnosisTest, AQuotaIsReportedFromEightyPercentAndIfMembersDiffer) {
+  ClusterFacts facts = Healthy(3);
+  for (MemberFacts& member : facts.members) {
+    auto& quota = *member.vitals->add_quotas();
+    quota.set_name("/jobs/");
+    quota.set_keys(79);
+    quota.set_keys_limit(100);
+    quota.set_bytes(1 << 30);
+  }
+  const auto finding = [&facts] { return CheckOf(facts, "prefix-quotas").findings().at(0).text(); };
+  EXPECT_THAT(Found(facts), IsEmpty());
+  facts.members[2].vitals->mutable_quotas(0)->set_keys_limit(200);
+  EXPECT_EQ(finding(), "The members have different quotas for the prefix \"/jobs/\".");
+  facts.members[2].vitals->clear_quotas();
+  EXPECT_THAT(finding(),
+              testing::HasSubstr("through " + facts.members[2].name + " are not limited"));
+  facts.members[0].vitals->mutable_quotas(0)->set_keys(80);
+  EXPECT_EQ(finding(), "The quota of the prefix \"/jobs/\" is 80% used: 80 of 100 keys.");
+}
+
 TEST(DiagnosisTest, ALargeLeaseIsReportedOnceForTheMemberWithTheLeastMemory) {
   ClusterFacts facts = Healthy(3);
   for (MemberFacts& member : facts.members) {

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <map>
+#include <ranges>
 #include <utility>
 
 #include "server/diagnosis/checks.h"
@@ -82,11 +83,72 @@ Check CheckLeases(const ClusterFacts& facts) {
   return NotCheckedOn(check, MembersWithoutVitals(facts));
 }
 
+using conclavepb::QuotaUsage;
+
+std::string NameOfQuota(const QuotaUsage& quota) {
+  return fmt::format("the {} \"{}\"", quota.is_zookeeper() ? "ZooKeeper path" : "prefix",
+                     quota.name());
+}
+
+void AddFindingIfNearlyFull(Check& check, const QuotaUsage& quota) {
+  constexpr int64_t kNearlyFullPercent = 80;
+  const auto percent = [](int64_t use, int64_t limit) {
+    return limit == 0 ? 0 : 100 * use / limit;
+  };
+  const int64_t of_keys = percent(quota.keys(), quota.keys_limit());
+  const int64_t of_bytes = percent(quota.bytes(), quota.bytes_limit());
+  if (std::max(of_keys, of_bytes) < kNearlyFullPercent) return;
+  const std::string use = of_keys >= of_bytes
+                              ? fmt::format("{} of {} {}", quota.keys(), quota.keys_limit(),
+                                            quota.is_zookeeper() ? "nodes" : "keys")
+                              : fmt::format("{} of {} bytes", quota.bytes(), quota.bytes_limit());
+  AddFinding(check, health::kNotice, "",
+             fmt::format("The quota of {} is {}% used: {}.", NameOfQuota(quota),
+                         std::max(of_keys, of_bytes), use),
+             "Delete data there, or raise the quota in --rate-limits-file. `conclavectl usage` "
+             "shows what takes the space.");
+}
+
+// Each member enforces its own file, so the weakest one decides what a client can store.
+Check CheckPrefixQuotas(const ClusterFacts& facts) {
+  std::map<std::string, std::map<std::string, const QuotaUsage*>> by_quota_and_member;
+  std::vector<std::string> reporting;
+  for (const MemberFacts& member : facts.members) {
+    if (!member.vitals) continue;
+    reporting.push_back(member.name);
+    for (const QuotaUsage& quota : member.vitals->quotas()) {
+      by_quota_and_member[NameOfQuota(quota)][member.name] = &quota;
+    }
+  }
+  if (by_quota_and_member.empty()) return Skipped("prefix-quotas", "No member has a quota.");
+  Check check = Passed("prefix-quotas", "All members have the same quotas, and none is 80% used.");
+  for (const auto& [name, by_member] : by_quota_and_member) {
+    const auto reports = by_member | std::views::values;
+    const QuotaUsage& fullest = *std::ranges::max(reports, {}, &QuotaUsage::bytes);
+    AddFindingIfNearlyFull(check, fullest);
+    std::vector<std::string> lacking = reporting;
+    std::erase_if(lacking, [&](const std::string& member) { return by_member.contains(member); });
+    const bool differs = std::ranges::any_of(reports, [&fullest](const QuotaUsage* quota) {
+      return quota->keys_limit() != fullest.keys_limit() ||
+             quota->bytes_limit() != fullest.bytes_limit();
+    });
+    if (lacking.empty() && !differs) continue;
+    AddFinding(
+        check, health::kNotice, "",
+        lacking.empty() ? fmt::format("The members have different quotas for {}.", name)
+                        : fmt::format("Writes through {} are not limited by the quota of {}.",
+                                      fmt::join(lacking, ", "), name),
+        "Give all members the same --rate-limits-file, and check their logs for errors in it.");
+  }
+  return NotCheckedOn(check, MembersWithoutVitals(facts));
+}
+
 }  // namespace
 
 std::vector<Check> ContainmentChecks(const ClusterFacts& facts,
                                      const conclavepb::RosterResponse& roster) {
-  return {CheckZones(facts), CheckSpares(facts, roster), CheckLeases(facts)};
+  return {CheckZones(facts), CheckSpares(facts, roster), CheckLeases(facts),
+          CheckPrefixQuotas(facts)};
 }
 
 }  // namespace conclave::server::diagnosis

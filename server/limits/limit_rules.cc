@@ -3,6 +3,7 @@
 #include <yaml-cpp/yaml.h>
 
 #include <algorithm>
+#include <functional>
 #include <iterator>
 #include <set>
 #include <utility>
@@ -11,6 +12,7 @@
 #include "base/utf8.h"
 #include "fmt/format.h"
 #include "fmt/ranges.h"
+#include "kvstore/tree/layout.h"
 #include "server/config/config_text.h"
 #include "server/config/load_yaml.h"
 #include "server/limits/limited_methods.h"
@@ -147,24 +149,61 @@ absl::Status ReadSetting(const std::string& key, const YAML::Node& value, LimitR
       "unknown setting: expected per, user, certificate, address, methods, requests or bytes");
 }
 
+absl::Status ReadQuotaName(const YAML::Node& node, PrefixQuota& quota) {
+  if (!quota.name.empty()) return Problem("expected either prefix or zookeeper, but not both");
+  if (!quota.is_zookeeper && (node.IsNull() || (node.IsScalar() && node.Scalar().empty()))) {
+    return Problem("the prefix is empty; --quota-backend-bytes limits the whole store");
+  }
+  if (absl::Status status = ReadName(node, quota.name); !status.ok()) return status;
+  if (!IsPrintable(quota.name) || quota.name.size() > PrefixQuota::kNameBytesMax) {
+    return Problem(
+        fmt::format("expected printable text of at most {} bytes", PrefixQuota::kNameBytesMax));
+  }
+  if (quota.name.ends_with('*')) {
+    return Problem(fmt::format("{}: wildcards are not supported; remove the *", Shown(quota.name)));
+  }
+  if (quota.is_zookeeper && !kv::tree::IsValidPath(quota.name)) {
+    return Problem(fmt::format("{}: expected a path such as /kafka, without a slash at its end",
+                               Shown(quota.name)));
+  }
+  return absl::OkStatus();
+}
+
+absl::Status ReadAmount(const YAML::Node& node, QuotaOf of, int64_t& amount) {
+  const absl::StatusOr<int64_t> parsed = ParseTotal(of, node.IsScalar() ? node.Scalar() : "");
+  if (parsed.ok()) amount = *parsed;
+  return parsed.status();
+}
+
+absl::Status ReadSetting(const std::string& key, const YAML::Node& value, PrefixQuota& quota) {
+  if (key == "keys") return ReadAmount(value, QuotaOf::kRequests, quota.keys);
+  if (key == "bytes") return ReadAmount(value, QuotaOf::kBytes, quota.bytes);
+  if (key != "prefix" && key != "zookeeper") {
+    return Problem("unknown setting: expected prefix, zookeeper, keys or bytes");
+  }
+  quota.is_zookeeper = key == "zookeeper";
+  return ReadQuotaName(value, quota);
+}
+
 // Reads a whole file and notes what is wrong with it.
 class LimitsReader {
  public:
   void Read(const YAML::Node& root) {
-    if (!root.IsMap() || !root["limits"].IsDefined()) {
-      return Note(root, "expected \"limits:\" and below it a list of rules, or [] for none");
+    if (!root.IsMap() || (!root["limits"].IsDefined() && !root["quotas"].IsDefined())) {
+      return Note(
+          root, "expected \"limits:\" or \"quotas:\" and below it a list of rules, or [] for none");
     }
     std::set<std::string> seen;
     for (const auto& entry : root) {
       const std::string key = entry.first.IsScalar() ? entry.first.Scalar() : "";
-      if (key != "limits" && key != "exempt") {
-        Note(entry.first, "unknown section: expected limits or exempt");
+      if (key != "limits" && key != "exempt" && key != "quotas") {
+        Note(entry.first, "unknown section: expected limits, exempt or quotas");
       } else if (!seen.insert(key).second) {
         Note(entry.first, key + ": expected to be set once");
-      } else if (key == "limits") {
-        ReadRules(entry.first, entry.second);
-      } else {
+      } else if (key == "exempt") {
         ReadExemptions(entry.first, entry.second);
+      } else {
+        ReadRules(entry.first, entry.second);
       }
     }
   }
@@ -180,14 +219,14 @@ class LimitsReader {
  private:
   void ReadRules(const YAML::Node& key, const YAML::Node& list) {
     if (!list.IsSequence()) {
-      return Note(key,
-                  "limits: expected a list, each rule with a hyphen before it, or [] for none");
+      return Note(key, key.Scalar() +
+                           ": expected a list, each rule with a hyphen before it, or [] for none");
     }
     if (list.size() > LimitRules::kRulesMax) {
       return Note(list, fmt::format("there are {} rules: expected {} at most", list.size(),
                                     LimitRules::kRulesMax));
     }
-    for (const YAML::Node& rule : list) ReadRule(rule);
+    for (const YAML::Node& rule : list) key.Scalar() == "limits" ? ReadRule(rule) : ReadQuota(rule);
   }
 
   void ReadExemptions(const YAML::Node& key, const YAML::Node& settings) {
@@ -205,11 +244,9 @@ class LimitsReader {
     }
   }
 
-  void ReadRule(const YAML::Node& node) {
-    if (!node.IsMap()) {
-      return Note(node, "expected a rule as in \"- per: user\" and below it \"requests: 100/s\"");
-    }
-    LimitRule rule;
+  // Returns false after a problem, from which others may follow.
+  template <typename Rule>
+  bool ReadSettings(const YAML::Node& node, Rule& rule) {
     std::set<std::string> seen;
     const size_t problems_before = problems_.size();
     for (const auto& entry : node) {
@@ -220,10 +257,36 @@ class LimitsReader {
       Note(entry.first, fmt::format("{}: {}", IsPrintable(key) ? key.substr(0, kShownMax) : "?",
                                     MessageOf(status)));
     }
-    if (problems_.size() > problems_before) return;  // the rest may follow from that
+    return problems_.size() == problems_before;
+  }
+
+  void ReadQuota(const YAML::Node& node) {
+    if (!node.IsMap()) {
+      return Note(node, R"(expected a quota as in "- prefix: /jobs/" and below it "keys: 1000")");
+    }
+    PrefixQuota quota;
+    if (!ReadSettings(node, quota)) return;
+    if (quota.name.empty())
+      return Note(node, "the quota selects no keys: expected prefix or zookeeper");
+    if (quota.keys == 0 && quota.bytes == 0) {
+      return Note(node, "the quota has no limit: expected keys or bytes");
+    }
+    if (std::ranges::any_of(rules_.quotas, std::bind_front(&PrefixQuota::HasSameKeys, &quota))) {
+      return Note(node, fmt::format("{} has a quota already: expected one with all its limits",
+                                    Shown(quota.name)));
+    }
+    rules_.quotas.push_back(std::move(quota));
+  }
+
+  void ReadRule(const YAML::Node& node) {
+    if (!node.IsMap()) {
+      return Note(node, "expected a rule as in \"- per: user\" and below it \"requests: 100/s\"");
+    }
+    LimitRule rule;
+    if (!ReadSettings(node, rule)) return;
     const bool for_some =
         !rule.user.empty() || !rule.certificate.empty() || rule.address.has_value();
-    if (!seen.contains("per") && !for_some) {
+    if (!node["per"].IsDefined() && !for_some) {
       return Note(node,
                   "the rule selects no clients: expected per: user, certificate, address or all, "
                   "or one of the settings user:, certificate: and address:");

@@ -49,13 +49,29 @@ struct LimitExemptions {
   std::vector<std::string> roles = {};  // exempts every user that has one of them
 };
 
+// A limit on the live keys under a prefix, or on a ZooKeeper node and its descendants.
+struct PrefixQuota {
+  static constexpr size_t kNameBytesMax = 1024;
+
+  std::string name = {};  // the prefix or the path
+  bool is_zookeeper = false;
+  int64_t keys = 0;  // 0 is no limit, like `bytes`
+  int64_t bytes = 0;
+
+  bool HasSameKeys(const PrefixQuota& other) const {
+    return name == other.name && is_zookeeper == other.is_zookeeper;
+  }
+  friend bool operator==(const PrefixQuota&, const PrefixQuota&) = default;
+};
+
 struct LimitRules {
   static constexpr size_t kFileBytesMax = 256 << 10;
-  static constexpr size_t kRulesMax = 256;
-  static constexpr size_t kQuotasMax = 8;  // of requests, and of bytes, in a rule
+  static constexpr size_t kRulesMax = 256;  // in each of the two lists
+  static constexpr size_t kQuotasMax = 8;   // of requests, and of bytes, in a rule
 
   std::vector<LimitRule> rules = {};
   LimitExemptions exempt = {};
+  std::vector<PrefixQuota> quotas = {};
 };
 
 // YAML or JSON in UTF-8 or UTF-16, with any line ends. InvalidArgument names the line and the cause

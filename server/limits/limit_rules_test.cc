@@ -185,6 +185,44 @@ TEST(LimitRulesTest, ErrorsNameTheLineAndTheCause) {
   }
 }
 
+TEST(LimitRulesTest, QuotasNeedNoRateLimitsAndMayBeNested) {
+  const absl::StatusOr<LimitRules> rules = ParseLimits(
+      "quotas:\r\n- {prefix: /a/, keys: 10, bytes: 2 MiB}\r\n- {prefix: /a/b, keys: 20}\r\n"
+      "- {zookeeper: /a/b, bytes: 1024}\r\n");
+  ASSERT_TRUE(rules.ok()) << rules.status();
+  EXPECT_THAT(rules->quotas,
+              ElementsAre(PrefixQuota{.name = "/a/", .keys = 10, .bytes = 2 << 20},
+                          PrefixQuota{.name = "/a/b", .keys = 20},
+                          PrefixQuota{.name = "/a/b", .is_zookeeper = true, .bytes = 1024}));
+}
+
+TEST(LimitRulesTest, AnInvalidQuotaNamesItsLineAndTheCause) {
+  const std::pair<std::string, std::string> cases[] = {
+      {"{prefix: '', keys: 1}", "prefix: the prefix is empty; --quota-backend-bytes"},
+      {"{prefix: , keys: 1}", "prefix: the prefix is empty"},
+      {"{prefix: /a/, bytes: 1MB}", "\"/a/\" has a quota already"},
+      {"{prefix: /b/*, keys: 1}", "prefix: \"/b/*\": wildcards are not supported"},
+      {"{prefix: [/b, /c], keys: 1}", "prefix: expected a string"},
+      {R"({prefix: "/b\e[2J", keys: 1})", "prefix: expected printable text"},
+      {"{prefix: " + std::string(1025, 'b') + ", keys: 1}", "prefix: expected printable text"},
+      {"{zookeeper: /b/, keys: 1}", "zookeeper: \"/b/\": expected a path such as"},
+      {"{zookeeper: b, keys: 1}", "zookeeper: \"b\": expected a path such as"},
+      {"{prefix: /b, zookeeper: /b, keys: 1}", "zookeeper: expected either prefix or zookeeper"},
+      {"{keys: 1}", "the quota selects no keys"},
+      {"{prefix: /b}", "the quota has no limit"},
+      {"{prefix: /b, keys: 0}", "keys: expected a number from 1 to"},
+      {"{prefix: /b, keys: -1}", "keys: expected a whole number"},
+      {"{prefix: /b, bytes: 1MiB/s}", "bytes: expected a whole number and a unit"},
+      {"{prefix: /b, bytes: 99999999999999999999GB}", "bytes: expected a size from 1 KiB to"},
+      {"{prefix: /b, count: 5}", "count: unknown setting"},
+      {"/b", "expected a quota as in"}};
+  for (const auto& [quota, expected] : cases) {
+    const absl::Status status =
+        ParseLimits("quotas:\n- {prefix: /a/, keys: 1}\n- " + quota).status();
+    EXPECT_THAT(std::string(status.message()), StartsWith("line 3: " + expected));
+  }
+}
+
 TEST(LimitRulesTest, TheFirstProblemsAreToldAtOnce) {
   std::string text = "limits:\n";
   for (int i = 0; i < 7; ++i) text += "  - per: user\n    requests: x\n";

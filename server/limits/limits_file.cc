@@ -113,8 +113,12 @@ void LimitsFile::OnLooked(News news) {
     return log_(fmt::format("{}: keeping the previous rate limits", MessageOf(news->status())));
   }
   const size_t rules = (*news)->rules.size();
+  const size_t quotas = (*news)->quotas.size();
   limits_->SetRules(*std::move(*news));
-  log_(fmt::format("reloaded the rate limits: {} {}", rules, rules == 1 ? "rule" : "rules"));
+  std::string line =
+      fmt::format("reloaded the rate limits: {} {}", rules, rules == 1 ? "rule" : "rules");
+  if (quotas > 0) line += fmt::format(" and {} {}", quotas, quotas == 1 ? "quota" : "quotas");
+  log_(line);
 }
 
 }  // namespace conclave::server

@@ -116,6 +116,24 @@ absl::StatusOr<Quota> ParseQuota(QuotaOf of, std::string_view text) {
   return Quota{.amount = *amount, .length = Seconds(static_cast<int64_t>(*seconds))};
 }
 
+absl::StatusOr<int64_t> ParseTotal(QuotaOf of, std::string_view text) {
+  const bool is_size = of == QuotaOf::kBytes;
+  const std::optional<uint64_t> amount =
+      is_size ? ParseAmount(text, kSizes, std::nullopt) : ParseAmount(text, kPlain, std::nullopt);
+  if (!amount.has_value()) {
+    return absl::InvalidArgumentError(
+        is_size ? "expected a whole number and a unit (B, kB, KiB, MB, MiB, GB or GiB), as in 64MiB"
+                : "expected a whole number, as in 10000");
+  }
+  if (is_size && (*amount < kBytesMin || *amount > kBytesMax)) {
+    return OutOfBounds("a size", "1 KiB", "1024 GiB");
+  }
+  if (!is_size && (*amount == 0 || *amount > kRequestsMax)) {
+    return OutOfBounds("a number", "1", "1000000000");
+  }
+  return static_cast<int64_t>(*amount);
+}
+
 std::string QuotaText(QuotaOf of, const Quota& quota) {
   const std::string amount = of == QuotaOf::kBytes ? SizeText(quota.amount)
                              : quota.amount == 1   ? "1 request"

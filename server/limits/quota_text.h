@@ -15,6 +15,10 @@ enum class QuotaOf : uint8_t { kRequests, kBytes };
 // InvalidArgument says what was expected.
 absl::StatusOr<Quota> ParseQuota(QuotaOf of, std::string_view text);
 
+// Parses a total without a time: a size for kBytes, or else a count. InvalidArgument says what was
+// expected.
+absl::StatusOr<int64_t> ParseTotal(QuotaOf of, std::string_view text);
+
 // "20 requests a second", "1 MiB in 10 min".
 std::string QuotaText(QuotaOf of, const Quota& quota);
 

@@ -45,7 +45,14 @@ size_t SourcesMaxOf(const LimitRules& rules) {
 RateLimits::RateLimits() = default;
 RateLimits::~RateLimits() = default;
 
+void RateLimits::ObserveQuotas(std::function<void(const std::vector<PrefixQuota>&)> observer) {
+  quota_observer_ = std::move(observer);
+  if (quota_observer_) quota_observer_(quotas_);
+}
+
 void RateLimits::SetRules(LimitRules rules) {
+  quotas_ = std::move(rules.quotas);
+  if (quota_observer_) quota_observer_(quotas_);
   const size_t sources_max = SourcesMaxOf(rules);
   std::vector<std::unique_ptr<RuleCounts>> before = std::exchange(rules_, {});
   by_method_.clear();

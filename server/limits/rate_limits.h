@@ -7,6 +7,7 @@
 #pragma once
 
 #include <cstddef>
+#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
@@ -31,6 +32,9 @@ class RateLimits {
   // In place of those before. What was counted by a rule that is among them stays.
   void SetRules(LimitRules rules);
 
+  // Passes the quotas of the rules to `observer`, now and after each SetRules. It may be null.
+  void ObserveQuotas(std::function<void(const std::vector<PrefixQuota>&)> observer);
+
   // Counts one request of `bytes`. ResourceExhausted if it is over a limit of any rule that fits:
   // the text says of what, and when to try again, and so does `wait` if it is given. Such a request
   // is not counted. If nobody else asks meanwhile, it passes after that time. The error carries the
@@ -50,6 +54,8 @@ class RateLimits {
                      Duration* wait);
 
   LimitExemptions exempt_;
+  std::vector<PrefixQuota> quotas_;
+  std::function<void(const std::vector<PrefixQuota>&)> quota_observer_;
   std::vector<std::unique_ptr<RuleCounts>> rules_;
   absl::flat_hash_map<std::string, std::vector<RuleCounts*>> by_method_;
   bool by_address_ = false;  // whether any rule looks at addresses

@@ -155,6 +155,13 @@ Histogram* MetricRegistry::AddHistogram(std::string_view name, std::string_view 
   return &series.value.emplace<Histogram>(std::move(bounds));
 }
 
+void MetricRegistry::RemoveSeries(std::string_view name) {
+  const auto family = families_.find(name);
+  if (family == families_.end()) return;
+  family->second.series.clear();
+  family->second.labels.clear();
+}
+
 void MetricRegistry::BeforeRender(std::function<void()> refresh) {
   refreshes_.push_back(std::move(refresh));
 }

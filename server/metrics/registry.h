@@ -91,6 +91,9 @@ class MetricRegistry {
   Histogram* AddHistogram(std::string_view name, std::string_view help, std::vector<double> bounds,
                           MetricLabels labels = {});
 
+  // Removes all series of a name, whose pointers become invalid. The name stays in Families.
+  void RemoveSeries(std::string_view name);
+
   // Runs `refresh` at the start of every Render, in the order added: it sets what is not counted as
   // it happens, and may add series.
   void BeforeRender(std::function<void()> refresh);

@@ -9,6 +9,7 @@
 #include "server/metrics/grpc_metrics.h"
 #include "server/metrics/probe_metrics.h"
 #include "server/metrics/process_metrics.h"
+#include "server/metrics/quota_metrics.h"
 #include "server/metrics/registry.h"
 #include "server/metrics/rollout_metrics.h"
 #include "server/metrics/server_metrics.h"
@@ -57,6 +58,12 @@ std::vector<MetricFamily> AllMetricFamilies() {
   });
   ProbeMetrics(registry).OnCheck("readyz", "serializable_read", true);
   AddProcessMetrics(registry);
+  AddQuotaMetrics(registry, [] {
+    conclavepb::QuotaUsage quota;
+    quota.set_keys_limit(1);
+    quota.set_bytes_limit(1);
+    return std::vector{quota};
+  });
   AddRolloutMetrics(registry, std::make_shared<RolloutCounts>());
   AddWaitingMetrics(registry, [] { return false; });
   AddTlsMetrics(

@@ -2,9 +2,9 @@
 conclave_library(conclave_zookeeper
   SOURCES
     audit.cc connection.cc connection_requests.cc digests.cc handshake.cc outbox.cc renewal.cc sasl.cc service.cc upkeep.cc watch_table.cc
-    error_codes.cc jaas.cc
+    error_codes.cc jaas.cc write_growth.cc
   APART credentials.cc watch_requests.cc
-  DEPS conclave_audit conclave_limits conclave_reply_budget conclave_stages absl::btree absl::node_hash_map absl::strings fmt::fmt
+  DEPS conclave_audit conclave_limits conclave_quotas conclave_reply_budget conclave_stages absl::btree absl::node_hash_map absl::strings fmt::fmt
   OWN OpenSSL::Crypto)
 
 conclave_library(conclave_zookeeper_metrics SOURCES metrics.cc DEPS conclave_metrics)

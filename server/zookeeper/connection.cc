@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/seeded_bug.h"
+#include "base/text.h"
 #include "kvstore/tree/requests.h"
 #include "server/limits/limited_methods.h"
 #include "server/zookeeper/audit.h"
@@ -212,7 +213,9 @@ void Connection::Reply(tree::Error error, std::string_view body) {
 tree::Error Connection::ReportError(tree::Error error) {
   const std::optional<Rejection> rejection = RejectionOf(queue_.front().op, error);
   if (!rejection) return error;
-  owner_.OnRequestRejected(peer(), *rejection);
+  const absl::Status& quota = queue_.front().quota_error;
+  owner_.OnRequestRejected(peer(), quota.ok() ? *rejection : Rejection::kQuota,
+                           quota.ok() ? ExplanationOf(*rejection) : MessageOf(quota));
   return context_.options.specific_error_codes ? error : CompatibleCode(error);
 }
 

@@ -42,7 +42,8 @@ class ConnectionOwner {
   // Logs why a client was rejected, because the protocol cannot tell the client.
   virtual void OnRejected(const CallPeer& peer, const absl::Status& why) = 0;
   // Counts and logs a request that failed at a limit, because its error code may not say so.
-  virtual void OnRequestRejected(const CallPeer& peer, Rejection why) = 0;
+  virtual void OnRequestRejected(const CallPeer& peer, Rejection why,
+                                 std::string_view explanation) = 0;
   virtual void OnClosed(const Connection& connection) = 0;
 };
 
@@ -88,6 +89,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
     Instant received;
     bool admitted = false;  // by the rate limits
     int disk_rounds = 0;
+    absl::Status quota_error = {};
 
     tree::JuteReader Fields() const {
       return tree::JuteReader(std::string_view(request).substr(4));
@@ -124,6 +126,11 @@ class Connection : public std::enable_shared_from_this<Connection> {
   // connection_requests.cc: each runs the first request, and answers it or starts to wait.
   void Dispatch(Pending& first);
   void Write();
+  // Proposes the first request alone, once the quotas have allowed or rejected it.
+  void WriteAfterQuotas();
+  // Returns a command with the first `count` requests.
+  tree::Command NewWrite(size_t count) const;
+  void ProposeWrites(size_t count, const QuotaTicket& ticket);
   void OnWritten(size_t count, const kv::ApplyResult& result);
   void ReplyToWrite(const tree::Reply& reply);
   void Read(Pending& first);

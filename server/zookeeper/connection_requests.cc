@@ -12,6 +12,7 @@
 #include "server/zookeeper/connection.h"
 #include "server/zookeeper/error_codes.h"
 #include "server/zookeeper/watch_requests.h"
+#include "server/zookeeper/write_growth.h"
 
 namespace conclave::server::zookeeper {
 namespace {
@@ -77,28 +78,68 @@ tree::Command Connection::NewCommand(tree::Action action) const {
 
 void Connection::Write() {
   if (context_.node->store().IsCorrupt()) return Close(CloseReason::kNotServing);
-  tree::Command command = NewCommand(tree::Action::kWrite);
-  command.caller = credentials_.identities();
+  PrefixQuotas& quotas = *context_.quotas;
+  PrefixQuotas::Growth bound = quotas.NewGrowth();
   size_t bytes = 0;
-  uint64_t space = 0;
+  size_t count = 0;
   for (Pending& pending : queue_) {
     bytes += pending.request.size();
-    const bool full = command.items.size() == kBatchRequestsMax || bytes > kBatchBytesMax;
+    const bool full = count == kBatchRequestsMax || bytes > kBatchBytesMax;
     Duration wait{};
-    if (!command.items.empty() && (full || !tree::IsWrite(pending.op) || !Admit(pending, wait))) {
-      break;
+    if (count > 0 && (full || !tree::IsWrite(pending.op) || !Admit(pending, wait))) break;
+    pending.quota_error = absl::OkStatus();
+    if (!quotas.empty()) {
+      PrefixQuotas::Growth larger = bound;
+      AddUpperBound(context_, pending.request, larger);
+      if (!quotas.FitsAtOnce(larger, count + 1)) break;
+      bound = larger;
     }
-    command.items.push_back(pending.request);
-    if (pending.op == Op::kDelete) continue;
-    space += kStoredPerByte * pending.request.size() + kStoredPerRequest;
+    ++count;
   }
-  const size_t count = command.items.size();
   if (count > 1) SIM_REACHED("zookeeper.writes_batched");
-  command.out_of_space = space > 0 && !context_.node->space().HasRoomFor(space);
   waiting_ = Waiting::kOther;
-  context_.Propose(std::move(command), [self = shared_from_this(), count](const auto& result) {
-    self->OnWritten(count, result);
-  });
+  count > 0 ? ProposeWrites(count, quotas.Hold(bound)) : WriteAfterQuotas();
+}
+
+// A rejected request enters the log too, so that ZooKeeper's other errors keep their precedence.
+void Connection::WriteAfterQuotas() {
+  const std::shared_ptr<Connection> self = shared_from_this();
+  auto done = [self](const absl::StatusOr<QuotaTicket>& ticket) {
+    if (ticket.status() == kv::ErrTooManyRequests()) return self->RetryAfter(kOverloadPause);
+    if (!ticket.ok() && !IsQuotaExceeded(ticket.status())) {
+      return self->Close(CloseReason::kNoQuorum);
+    }
+    self->queue_.front().quota_error = ticket.status();
+    self->ProposeWrites(1, ticket.value_or(nullptr));
+  };
+  const auto measure = [self](bool may_block) {
+    return DemandOf(self->context_, self->NewWrite(1), may_block);
+  };
+  context_.quotas->Admit({.bytes = queue_.front().request.size(),
+                          .is_wanted = [self] { return self->call_ != nullptr; },
+                          .measure = measure,
+                          .done = std::move(done)});
+}
+
+tree::Command Connection::NewWrite(size_t count) const {
+  tree::Command command = NewCommand(tree::Action::kWrite);
+  command.caller = credentials_.identities();
+  command.time_ms = context_.node->clock().WallMilliseconds();
+  for (size_t i = 0; i < count; ++i) command.items.push_back(queue_[i].request);
+  return command;
+}
+
+void Connection::ProposeWrites(size_t count, const QuotaTicket& ticket) {
+  uint64_t space = 0;
+  for (size_t i = 0; i < count; ++i) {
+    if (queue_[i].op == Op::kDelete) continue;
+    space += kStoredPerByte * queue_[i].request.size() + kStoredPerRequest;
+  }
+  tree::Command command = NewWrite(count);
+  command.out_of_space =
+      !queue_.front().quota_error.ok() || (space > 0 && !context_.node->space().HasRoomFor(space));
+  context_.Propose(std::move(command), [self = shared_from_this(), count, ticket](
+                                           const auto& result) { self->OnWritten(count, result); });
 }
 
 void Connection::OnWritten(size_t count, const kv::ApplyResult& result) {

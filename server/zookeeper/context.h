@@ -10,6 +10,7 @@
 #include "absl/status/statusor.h"
 #include "kvstore/tree/tree.h"
 #include "server/audit/audit_log.h"
+#include "server/limits/prefix_quotas.h"
 #include "server/limits/rate_limits.h"
 #include "server/rpc/reply_budget.h"
 #include "server/stages/node.h"
@@ -28,6 +29,7 @@ struct Context {
   Options options;
   Node* node = nullptr;
   ReplyBudget* reply_budget = nullptr;
+  PrefixQuotas* quotas = nullptr;
   RateLimits* rate_limits = nullptr;  // may be null
   AuditLog* audit_log = nullptr;      // may be null
   // Makes a lease last at least so many more seconds at the leader. 0 stands for its whole TTL.

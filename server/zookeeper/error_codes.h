@@ -14,7 +14,7 @@ namespace conclave::server::zookeeper {
 
 // Returns the limit that `error` stands for in the reply to `op`, or nullopt for any other error.
 std::optional<Rejection> RejectionOf(kv::tree::Op op, kv::tree::Error error);
-// Returns the cause and the remedy, for the log.
+// Returns the cause and the remedy of a result of RejectionOf, for the log.
 std::string_view ExplanationOf(Rejection rejection);
 
 // Returns SystemError for a code that older clients do not know, and any other code unchanged.

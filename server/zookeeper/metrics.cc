@@ -47,7 +47,7 @@ void AddMetrics(MetricRegistry& registry, std::function<Reading()> read) {
   }
   for (size_t i = 0; i < kRejectionNames.size(); ++i) {
     counter("requests_rejected_total",
-            "ZooKeeper requests that failed at a limit, by reason: no_space, rate_limit or "
+            "ZooKeeper requests that failed at a limit, by reason: no_space, quota, rate_limit or "
             "reply_too_large.",
             {{"reason", std::string(kRejectionNames[i])}},
             [i](const Stats& s) { return s.rejected[i]; });

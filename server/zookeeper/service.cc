@@ -119,13 +119,13 @@ void Service::OnRejected(const CallPeer& peer, const absl::Status& why) {
       fmt::format("rejected the ZooKeeper client at {}: {}", peer.address, MessageOf(why)));
 }
 
-void Service::OnRequestRejected(const CallPeer& peer, Rejection why) {
+void Service::OnRequestRejected(const CallPeer& peer, Rejection why, std::string_view explanation) {
   ++stats_.rejected[static_cast<size_t>(why)];
   Instant& next = next_rejection_warnings_.try_emplace(why, Instant::min()).first->second;
   if (context_.Now() < next) return;
   next = context_.Now() + kWarningInterval;
   context_.options.warn(fmt::format("rejected a request of the ZooKeeper client at {}: {}",
-                                    peer.address, ExplanationOf(why)));
+                                    peer.address, explanation));
 }
 
 void Service::OnClosed(const Connection& connection) {

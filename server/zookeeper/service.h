@@ -53,7 +53,8 @@ class Service : private ConnectionOwner, private tree::Listener {
 
   void EnforceWatchLimit() override;
   void OnSessionOpened(const Connection& connection) override;
-  void OnRequestRejected(const CallPeer& peer, Rejection why) override;
+  void OnRequestRejected(const CallPeer& peer, Rejection why,
+                         std::string_view explanation) override;
   void OnClosed(const Connection& connection) override;
 
   bool HasWatches() const override { return watches_.watches() > 0; }

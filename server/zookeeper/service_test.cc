@@ -347,10 +347,68 @@ TEST_F(ZooKeeperService, FullStoreFailsWritesWithACodeThatAllClientsKnow) {
     tree::PutEndOfParts(parts);
     EXPECT_EQ(client.call->sent().back().substr(16), parts);
     EXPECT_EQ(api().member(0).zookeeper().Read().stats.rejected,
-              (std::array<uint64_t, 3>{2, 0, 0}));
+              (std::array<uint64_t, 4>{2, 0, 0, 0}));
     EXPECT_EQ(std::ranges::count(*log, '\n'), 1);
     EXPECT_NE(log->find("the store is out of space"), std::string::npos) << *log;
   }
+}
+
+TEST_F(ZooKeeperService, QuotaOfAPathRejectsOnlyTheWritesThatGrowIt) {
+  for (const bool specific : {false, true}) {
+    Options options = Listening();
+    options.specific_error_codes = specific;
+    const auto log = std::make_shared<std::string>();
+    options.warn = [log](std::string_view line) { *log += line; };
+    Start(1, options);
+    PrefixQuotas& quotas = *api().member(0).context().quotas;
+    quotas.SetRules({{.name = "/a", .is_zookeeper = true, .keys = 3, .bytes = 2000}});
+    Client client(api(), 0);
+    for (const char* path : {"/a", "/a/b", "/a/b/c", "/a/d", "/ab", "/a/b"}) {
+      client.Send(requests::Create(path));
+    }
+    client.Send(requests::SetData("/a", std::string(1000, 'v')));
+    client.Send(requests::SetData("/a/b", std::string(1000, 'v')));
+    client.Send(requests::Multi({requests::Delete("/a/b/c"), requests::Create("/a/d")}));
+    client.Send(requests::Create("/a/", "", requests::kSequential));
+    api().Run(Milliseconds(200));
+    EXPECT_EQ(client.Heard(), fmt::format("1:0 2:0 3:0 4:{0} 5:0 6:-110 7:0 8:{0} 9:0 10:{0} ",
+                                          specific ? -125 : -1));
+    EXPECT_TRUE(store().tree().NewSource(true).Node("/a/d"));
+    EXPECT_EQ(quotas.Usage().front().keys(), 3);
+    EXPECT_EQ(api().member(0).zookeeper().Read().stats.rejected,
+              (std::array<uint64_t, 4>{0, 0, 0, 3}));
+    EXPECT_NE(log->find("the ZooKeeper path \"/a\" uses 3 of 3 nodes"), std::string::npos) << *log;
+  }
+}
+
+TEST_F(ZooKeeperService, FullPathKeepsItsElectionsAndOverwritesButBoundsASession) {
+  Start(1);
+  Client client(api(), 0);
+  const std::string data(2000, 'v');
+  client.Send(requests::Create("/a", data));
+  api().Run(Milliseconds(100));
+  PrefixQuotas& quotas = *api().member(0).context().quotas;
+  quotas.SetRules({{.name = "/a", .is_zookeeper = true, .bytes = 1024}});
+  for (int i = 0; i < 200; ++i) client.Send(requests::SetData("/a", data));
+  const uint64_t index = store().applied_index();
+  api().Run(Milliseconds(100));
+  EXPECT_LE(store().applied_index(), index + 2) << "the overwrites share their log entries";
+  client.Send(requests::CreateContainer("/a/latch"));
+  api().Run(Milliseconds(100));
+  EXPECT_EQ(client.Heard().find(":-"), std::string::npos);
+
+  const std::string candidate =
+      requests::Create("/a/latch/", "host", requests::kEphemeral | requests::kSequential);
+  for (int i = 0; i < 100; ++i) client.Send(candidate);
+  api().Run(Seconds(5));
+  EXPECT_EQ(quotas.Usage().front().keys(), 1 + 64);
+  Client other(api(), 0);
+  other.Send(candidate);
+  other.Send(requests::Multi({requests::Create("/a/controller", "1", requests::kEphemeral),
+                              requests::SetData("/a/latch", "epoch")}));
+  api().Run(Milliseconds(100));
+  EXPECT_EQ(other.Heard(), "1:0 2:0 ");
+  EXPECT_TRUE(store().tree().NewSource(true).Node("/a/controller"));
 }
 
 TEST_F(ZooKeeperService, MemberThatCannotRenewClosesTheConnectionWhileTheSessionLives) {

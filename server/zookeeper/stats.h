@@ -27,9 +27,9 @@ inline constexpr std::array<std::string_view, 7> kCloseReasonNames = {
     "client", "session_ended", "not_serving", "no_quorum", "protocol", "auth", "limit"};
 
 // The limit at which a request failed.
-enum class Rejection : uint8_t { kNoSpace, kRateLimit, kReplyTooLarge };
-inline constexpr std::array<std::string_view, 3> kRejectionNames = {"no_space", "rate_limit",
-                                                                    "reply_too_large"};
+enum class Rejection : uint8_t { kNoSpace, kRateLimit, kReplyTooLarge, kQuota };
+inline constexpr std::array<std::string_view, 4> kRejectionNames = {"no_space", "rate_limit",
+                                                                    "reply_too_large", "quota"};
 
 struct Stats {
   uint64_t received = 0;  // requests, without handshakes

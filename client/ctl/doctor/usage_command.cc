@@ -57,7 +57,28 @@ std::string UsageTable(const wire::UsageResponse& usage, bool hex) {
   return text;
 }
 
-// Names are in base64, as keys are in all JSON output, because they need not be text.
+// Returns a cell such as "800 of 1000 (80%)". A limit of 0 stands for none.
+std::string UseText(std::int64_t use, std::int64_t limit, bool is_size) {
+  const auto amount = [is_size](std::int64_t number) {
+    return is_size ? SizeText(static_cast<std::uint64_t>(number)) : std::to_string(number);
+  };
+  if (limit == 0) return amount(use);
+  return fmt::format("{} of {} ({}%)", amount(use), amount(limit), 100 * use / limit);
+}
+
+std::string QuotaTable(const wire::UsageResponse& usage) {
+  if (usage.quotas().empty()) return "";
+  const std::string heading = fmt::format("{:>28} {:>26}  QUOTA", "KEYS", "SIZE");
+  std::string text = "\n" + Coloured(STDOUT_FILENO, Colour::kBold, heading) + "\n";
+  for (const wire::QuotaUsage& quota : usage.quotas()) {
+    text += fmt::format("{:>28} {:>26}  {}{}\n", UseText(quota.keys(), quota.keys_limit(), false),
+                        UseText(quota.bytes(), quota.bytes_limit(), true), Visible(quota.name()),
+                        quota.is_zookeeper() ? " (ZooKeeper)" : "");
+  }
+  return text;
+}
+
+// Names of entries are in base64, as keys are in all JSON output, because they need not be text.
 std::string UsageJson(const wire::UsageResponse& usage) {
   using Json = nlohmann::ordered_json;
   Json all{{"revision", usage.header().revision()},
@@ -72,6 +93,15 @@ std::string UsageJson(const wire::UsageResponse& usage) {
                                   {"keys", entry.keys()},
                                   {"bytes", entry.bytes()},
                                   {"truncated", entry.truncated()}});
+  }
+  for (const wire::QuotaUsage& quota : usage.quotas()) {
+    all["quotas"].push_back(Json{{"name", quota.name()},
+                                 {"is_zookeeper", quota.is_zookeeper()},
+                                 {"keys", quota.keys()},
+                                 {"bytes", quota.bytes()},
+                                 {"keys_limit", quota.keys_limit()},
+                                 {"bytes_limit", quota.bytes_limit()},
+                                 {"rejected", quota.rejected()}});
   }
   return all.dump() + "\n";
 }
@@ -118,7 +148,7 @@ class UsageCommand : public Command {
     if (tool.options().format == "json") {
       PrintJsonText(UsageJson(*usage));
     } else {
-      PrintUnescaped(UsageTable(*usage, tool.options().hex));
+      PrintUnescaped(UsageTable(*usage, tool.options().hex) + QuotaTable(*usage));
       ExplainTreeKeys(*usage);
     }
     return kDone;

@@ -166,7 +166,8 @@ void KeyRestorer::Commit(const std::vector<Write>& writes) {
   }
   if (!written.ok() && !too_large && !denied && !core::Says(written.status(), "lease not found")) {
     // The write may have been applied, so a retry could not report what this command changed.
-    const bool needs_space = core::IsOutOfSpace(written.status()) && options_.source_revision != 0;
+    const bool needs_space = core::IsOutOfSpace(written.status()) &&
+                             !core::IsOverQuota(written.status()) && options_.source_revision != 0;
     throw Failure(kError, fmt::format("cannot restore the remaining keys: {}; {} keys were "
                                       "restored, and repeating the command continues after them{}",
                                       Tool::TextOf(written.status()), counts_.restored,

@@ -160,6 +160,15 @@ groups:
         annotations:
           summary: "A lease in {{ or $labels.cluster $labels.job }} has too many keys for the memory limit, or nearly so"
           description: "Puts of further keys on it fail. conclavectl doctor names the lease."
+      - alert: ConclavePrefixNearlyFull
+        expr: >-
+          max by (job, namespace, cluster, protocol, prefix) (
+            conclave_quota_used_keys / conclave_quota_limit_keys >= 0.8 or conclave_quota_used_bytes / conclave_quota_limit_bytes >= 0.8)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.prefix }} in {{ or $labels.cluster $labels.job }} uses {{ $value | humanizePercentage }} of its quota"
+          description: "At 100%, writes that grow it fail. Delete data there, or raise the quota (docs/operations/rate-limits.md#limit-the-space-of-a-prefix)."
       - alert: ConclaveStoreCorrupt
         expr: conclave_store_corruptions > 0
         for: 5m

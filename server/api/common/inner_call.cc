@@ -100,7 +100,7 @@ Question& Question::operator=(Question&& other) noexcept {
 }
 
 absl::Status WithoutCode(const absl::Status& status) {
-  return absl::UnknownError(status.message());
+  return IsQuotaExceeded(status) ? status : absl::UnknownError(status.message());
 }
 
 bool Passes(const absl::Status& status) {

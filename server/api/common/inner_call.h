@@ -53,7 +53,8 @@ Question Ask(const ApiContext& context, const CallRef& client, std::string_view 
 }
 
 // The error of something that was asked of another service, as clients of the Lock and Election
-// services get it: its text without its code (etcd-v3-behaviour.md section 5).
+// services get it: its text without its code (etcd-v3-behaviour.md section 5). The error of a
+// quota, which etcd does not have, keeps its code.
 absl::Status WithoutCode(const absl::Status& status);
 
 // Whether asking again may help: nothing is wrong with what was asked.

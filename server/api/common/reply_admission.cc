@@ -52,13 +52,14 @@ struct CheckedWrite {
   CallRef call;
   kv::CommandKind kind;
   kv::RequestIdentity identity;  // points into the call
+  QuotaTicket ticket;
 
   void Propose(const ApiContext& context, std::string_view request, const ReplyGrant& grant) const {
     using enum kv::CommandKind;
     const auto propose = kind == kPut   ? &ProposeAndReply<etcdserverpb::PutResponse>
                          : kind == kTxn ? &ProposeAndReply<etcdserverpb::TxnResponse>
                                         : &ProposeAndReply<etcdserverpb::DeleteRangeResponse>;
-    propose(context, call, kind, request, identity, grant);
+    propose(context, call, kind, request, identity, grant, ticket);
   }
 
   void ProposeWithMemory(const ApiContext& context, std::string_view request,
@@ -105,7 +106,7 @@ void ProposeWithinBudget(const ApiContext& context, const CallRef& call, const K
   if (!identity.ok()) return call->Finish(identity.status());
   const absl::Status size = CheckSize(context, write.request);
   if (!size.ok()) return call->Finish(size);
-  const CheckedWrite checked{call, write.kind, *identity};
+  const CheckedWrite checked{call, write.kind, *identity, write.ticket};
   if (std::ranges::none_of(keys.uses, ReturnsPairs)) {
     return checked.Propose(context, write.request, nullptr);
   }

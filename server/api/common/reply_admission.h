@@ -32,6 +32,7 @@ struct KeyWrite {
   std::string_view request;  // for the log
   std::string_view as_sent;
   uint64_t range_bytes = 0;  // of the results of its gets of several keys
+  QuotaTicket ticket = nullptr;
 };
 
 // Replicates and answers a write as ProposeOnceAndReply does, when there is memory for the pairs

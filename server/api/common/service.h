@@ -18,6 +18,7 @@
 #include "server/api/common/admission.h"
 #include "server/api/common/audited_call.h"
 #include "server/api/common/range_reply.h"
+#include "server/limits/prefix_quotas.h"
 #include "server/rpc/call.h"
 #include "server/rpc/dispatch.h"
 #include "server/rpc/reply_account.h"
@@ -66,6 +67,7 @@ struct ApiContext {
   ClientRedirect* client_redirect = nullptr;
   LeaseKeeper* lease_keeper = nullptr;
   LeaseLimit* lease_limit = nullptr;
+  PrefixQuotas* quotas = nullptr;
   MemberKeeper* member_keeper = nullptr;
   Autopilot* autopilot = nullptr;
   MemberStatuses* member_statuses = nullptr;
@@ -121,16 +123,17 @@ void AppendHeader(const ApiContext& context, int64_t revision, std::string& resp
 absl::Status AnswerNotMade(int64_t revision);
 
 // Replicates `request` for the call's principal, and answers with the response type `R` of the
-// result, its header filled. Keeps `grant` until then.
+// result, its header filled. Keeps `grant` and `ticket` until then.
 template <typename R>
 void ProposeAndReply(const ApiContext& context, const CallRef& call, kv::CommandKind kind,
                      std::string_view request, const kv::RequestIdentity& identity = {},
-                     const std::shared_ptr<ReplyAccount>& grant = nullptr) {
+                     const std::shared_ptr<ReplyAccount>& grant = nullptr,
+                     const QuotaTicket& ticket = nullptr) {
   if (absl::Status status = CheckSize(context, request); !status.ok()) return call->Finish(status);
   Node* node = context.node;
   node->Propose(
       kind, request,
-      [node, call, grant](kv::ApplyResult&& result) {
+      [node, call, grant, ticket](kv::ApplyResult&& result) {
         if (grant != nullptr) grant->Release();
         if (!result.status.ok()) return call->Finish(result.status);
         R& response = std::get<R>(result.response);
@@ -146,10 +149,11 @@ void ProposeAndReply(const ApiContext& context, const CallRef& call, kv::Command
 // which most requests are still.
 template <typename R>
 void ProposeOnceAndReply(const ApiContext& context, const CallRef& call, kv::CommandKind kind,
-                         std::string_view request, std::string_view as_sent) {
+                         std::string_view request, std::string_view as_sent,
+                         const QuotaTicket& ticket = nullptr) {
   const absl::StatusOr<kv::RequestIdentity> identity = IdentityOf(*call, as_sent);
   if (!identity.ok()) return call->Finish(identity.status());
-  ProposeAndReply<R>(context, call, kind, request, *identity);
+  ProposeAndReply<R>(context, call, kind, request, *identity, nullptr, ticket);
 }
 
 // Returns ErrNoSpace if the transaction copies from a revision that its puts would get compacted.

@@ -14,6 +14,7 @@
 #include "server/api/common/range_reply.h"
 #include "server/api/common/reply_admission.h"
 #include "server/api/common/service.h"
+#include "server/api/kv/quota_admission.h"
 #include "server/api/kv/txn_reply.h"
 #include "server/api/leases/lease_limit.h"
 
@@ -179,17 +180,23 @@ void RangeStream(const ApiContext& context, const CallRef& call, RangeRequest& r
   ReadThenReply(context, call, request, request.serializable(), ReplyStream);
 }
 
-void Put(const ApiContext& context, const CallRef& call, PutRequest& request,
-         std::string_view bytes) {
+void WritePut(const ApiContext& context, const CallRef& call, PutRequest& request,
+              std::string_view bytes, const QuotaTicket& ticket) {
   if (request.lease() != 0) {
     const absl::Status fits = context.lease_limit->Admit(call, kv::KeysOf(request));
     if (!fits.ok()) return call->Finish(fits);
   }
   if (request.prev_kv()) {
-    return ProposeWithinBudget(context, call, {kv::CommandKind::kPut, bytes, bytes},
+    return ProposeWithinBudget(context, call, {kv::CommandKind::kPut, bytes, bytes, 0, ticket},
                                kv::KeysOf(request));
   }
-  ProposeOnceAndReply<PutResponse>(context, call, kv::CommandKind::kPut, bytes, bytes);
+  ProposeOnceAndReply<PutResponse>(context, call, kv::CommandKind::kPut, bytes, bytes, ticket);
+}
+
+void Put(const ApiContext& context, const CallRef& call, PutRequest& request,
+         std::string_view bytes) {
+  if (context.quotas->empty()) return WritePut(context, call, request, bytes, nullptr);
+  WriteWithinQuotas(context, call, request, bytes, WritePut);
 }
 
 void DeleteRange(const ApiContext& context, const CallRef& call, DeleteRangeRequest& request,
@@ -202,8 +209,8 @@ void DeleteRange(const ApiContext& context, const CallRef& call, DeleteRangeRequ
   }
   TxnRequest reads;
   *reads.add_success()->mutable_request_delete_range() = request;
-  WriteAfterReading<DeleteRangeResponse>(context, call, reads, kv::CommandKind::kDeleteRange, bytes,
-                                         bytes);
+  WriteAfterReading<DeleteRangeResponse>(context, call, reads,
+                                         {kv::CommandKind::kDeleteRange, bytes, bytes});
 }
 
 // The seeded bug of compares evaluated when proposed: the transaction as they come out here and
@@ -220,12 +227,9 @@ TxnRequest Decided(const kv::Store& store, const TxnRequest& request) {
   return decided;
 }
 
-void Txn(const ApiContext& context, const CallRef& call, TxnRequest& request,
-         std::string_view bytes) {
+void WriteTxn(const ApiContext& context, const CallRef& call, TxnRequest& request,
+              std::string_view bytes, const QuotaTicket& ticket) {
   const bool changed = kv::SortBeforeLimit(request);
-  if (kv::IsReadOnly(request)) {
-    return ReadThenReply(context, call, request, kv::IsSerializable(request), ReplyReadOnlyTxn);
-  }
   if (absl::Status fits = context.node->space().CheckDelete(request); !fits.ok()) {
     return call->Finish(fits);
   }
@@ -237,11 +241,19 @@ void Txn(const ApiContext& context, const CallRef& call, TxnRequest& request,
   if (absl::Status fits = context.lease_limit->Admit(call, keys); !fits.ok()) {
     return call->Finish(fits);
   }
-  if (MayReadMuch(keys)) {
-    return WriteAfterReading<TxnResponse>(context, call, request, kv::CommandKind::kTxn, logged,
-                                          bytes);
+  const KeyWrite write{kv::CommandKind::kTxn, logged, bytes, 0, ticket};
+  if (MayReadMuch(keys)) return WriteAfterReading<TxnResponse>(context, call, request, write);
+  ProposeWithinBudget(context, call, write, keys);
+}
+
+void Txn(const ApiContext& context, const CallRef& call, TxnRequest& request,
+         std::string_view bytes) {
+  if (kv::IsReadOnly(request)) {
+    kv::SortBeforeLimit(request);
+    return ReadThenReply(context, call, request, kv::IsSerializable(request), ReplyReadOnlyTxn);
   }
-  ProposeWithinBudget(context, call, {kv::CommandKind::kTxn, logged, bytes}, keys);
+  if (context.quotas->empty()) return WriteTxn(context, call, request, bytes, nullptr);
+  WriteWithinQuotas(context, call, request, bytes, WriteTxn);
 }
 
 void ReplyCompaction(const ApiContext& context, const CallRef& call, kv::ApplyResult& result) {

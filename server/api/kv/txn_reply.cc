@@ -132,20 +132,22 @@ class ReadOnlyTxn : public LongTxn {
 template <typename Response>
 class WrittenTxn : public LongTxn {
  public:
-  WrittenTxn(const ApiContext& context, CallRef call, const TxnRequest& reads, kv::CommandKind kind,
-             std::string_view request, const kv::RequestIdentity& identity)
+  WrittenTxn(const ApiContext& context, CallRef call, const TxnRequest& reads,
+             const KeyWrite& write, const kv::RequestIdentity& identity)
       : LongTxn(context, std::move(call), reads,
-                kind == kv::CommandKind::kTxn ? kWritingBounds : kDeletingBounds),
-        kind_(kind),
-        command_(request),
-        identity_(identity) {}
+                write.kind == kv::CommandKind::kTxn ? kWritingBounds : kDeletingBounds),
+        kind_(write.kind),
+        command_(write.request),
+        identity_(identity),
+        ticket_(write.ticket) {}
 
  private:
   // If it cannot be carried out, applying it says so, to those who ask again as well.
   void OnRead(Reading&) override {
     context().node->Propose(
         kind_, command_,
-        [this, still = alive(), client = call_ref()](kv::ApplyResult result) {
+        [this, still = alive(), client = call_ref(),
+         ticket = std::move(ticket_)](kv::ApplyResult result) {
           // The audit log needs the result even if the client has left.
           if (result.status.ok()) client->NoteResult(std::get<Response>(result.response));
           if (!*still || !result.status.ok()) return client->Finish(result.status);
@@ -176,6 +178,7 @@ class WrittenTxn : public LongTxn {
   const kv::CommandKind kind_;
   const std::string command_;
   const kv::RequestIdentity identity_;  // points into the call
+  QuotaTicket ticket_;
 };
 
 // What cannot be carried out reads nothing.
@@ -204,22 +207,23 @@ bool MayReadMuch(const kv::RequestKeys& keys) {
 
 template <typename Response>
 void WriteAfterReading(const ApiContext& context, const CallRef& call, const TxnRequest& reads,
-                       kv::CommandKind kind, std::string_view request, std::string_view as_sent) {
-  if (absl::Status status = CheckSize(context, request); !status.ok()) return call->Finish(status);
-  const absl::StatusOr<kv::RequestIdentity> identity = IdentityOf(*call, as_sent);
+                       const KeyWrite& write) {
+  const absl::Status size = CheckSize(context, write.request);
+  if (!size.ok()) return call->Finish(size);
+  const absl::StatusOr<kv::RequestIdentity> identity = IdentityOf(*call, write.as_sent);
   if (!identity.ok()) return call->Finish(identity.status());
   if (TxnResponse read; ReadsLittle(context.node->store(), reads, read)) {
-    return ProposeWithinBudget(context, call, {kind, request, as_sent, read.ByteSizeLong()},
-                               kv::KeysOf(reads));
+    KeyWrite measured = write;
+    measured.range_bytes = read.ByteSizeLong();
+    return ProposeWithinBudget(context, call, measured, kv::KeysOf(reads));
   }
   SIM_REACHED("api.txn.read_before_log");
-  BeginPaced<WrittenTxn<Response>>(context, call, kFirstMemory, reads, kind, request, *identity);
+  BeginPaced<WrittenTxn<Response>>(context, call, kFirstMemory, reads, write, *identity);
 }
 
 template void WriteAfterReading<TxnResponse>(const ApiContext&, const CallRef&, const TxnRequest&,
-                                             kv::CommandKind, std::string_view, std::string_view);
+                                             const KeyWrite&);
 template void WriteAfterReading<DeleteRangeResponse>(const ApiContext&, const CallRef&,
-                                                     const TxnRequest&, kv::CommandKind,
-                                                     std::string_view, std::string_view);
+                                                     const TxnRequest&, const KeyWrite&);
 
 }  // namespace conclave::server

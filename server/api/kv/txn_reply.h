@@ -7,10 +7,6 @@
 // more than is fit for that is refused.
 #pragma once
 
-#include <string>
-#include <string_view>
-
-#include "kvstore/command.h"
 #include "kvstore/mvcc/request_keys.h"
 #include "kvstore/proto/rpc.pb.h"
 #include "server/rpc/call.h"
@@ -18,6 +14,7 @@
 namespace conclave::server {
 
 struct ApiContext;
+struct KeyWrite;
 
 // KV/Txn of a valid request that writes nothing, and that Store::ReadTxnIfShort has declined. May
 // be called as long as the call is open.
@@ -31,14 +28,11 @@ bool MayReadMuch(const kv::RequestKeys& keys);
 // `reads` is the request as a transaction.
 template <typename Response>
 void WriteAfterReading(const ApiContext& context, const CallRef& call,
-                       const etcdserverpb::TxnRequest& reads, kv::CommandKind kind,
-                       std::string_view request, std::string_view as_sent);
+                       const etcdserverpb::TxnRequest& reads, const KeyWrite& write);
 extern template void WriteAfterReading<etcdserverpb::TxnResponse>(const ApiContext&, const CallRef&,
                                                                   const etcdserverpb::TxnRequest&,
-                                                                  kv::CommandKind, std::string_view,
-                                                                  std::string_view);
+                                                                  const KeyWrite&);
 extern template void WriteAfterReading<etcdserverpb::DeleteRangeResponse>(
-    const ApiContext&, const CallRef&, const etcdserverpb::TxnRequest&, kv::CommandKind,
-    std::string_view, std::string_view);
+    const ApiContext&, const CallRef&, const etcdserverpb::TxnRequest&, const KeyWrite&);
 
 }  // namespace conclave::server

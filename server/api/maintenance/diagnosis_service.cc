@@ -203,6 +203,7 @@ DiagnosisService::~DiagnosisService() { peers_->SetHandler(PeerMethod::kVitals, 
 void DiagnosisService::AddTo(DispatchTable& table, const ApiContext& context,
                              const zookeeper::Service* listener) {
   autopilot_ = context.autopilot;
+  quotas_ = context.quotas;
   zookeeper_ = listener;
   AddUnary<conclavepb::DiagnosisRequest>(
       table, "/conclavepb.Diagnosis/Get", context,
@@ -223,6 +224,7 @@ conclavepb::MemberVitals DiagnosisService::OwnVitals() const {
     reported.set_keys(lease.keys);
     reported.set_percent(lease.percent);
   }
+  for (conclavepb::QuotaUsage& quota : quotas_->Usage()) *vitals.add_quotas() = std::move(quota);
   vitals.set_kept_bytes(static_cast<int64_t>(node_->space().store_space().ChargedBytes()));
   const AutoCompactorOptions& compaction = node_->options().auto_compaction;
   vitals.set_auto_compaction(compaction.period > Duration::zero() || compaction.revisions > 0);

@@ -20,6 +20,7 @@ struct ApiContext;
 class Autopilot;
 class BlockingKeyFinder;
 class JoinTransport;
+class PrefixQuotas;
 namespace zookeeper {
 class Service;
 }
@@ -52,6 +53,7 @@ class DiagnosisService {
   const std::shared_ptr<BlockingKeyFinder> blocking_keys_;
   // Both are set by AddTo.
   const Autopilot* autopilot_ = nullptr;
+  PrefixQuotas* quotas_ = nullptr;
   const zookeeper::Service* zookeeper_ = nullptr;
 };
 

@@ -15,6 +15,7 @@ import { plural, showCount, showSize } from "./words";
 import { purposeOf } from "./zookeeper_keys";
 
 const ENTRIES_MAX = 100;
+const NEARLY_FULL_PERCENT = 80;
 
 interface Totals {
   keys?: string;
@@ -27,10 +28,18 @@ interface Entry extends Totals {
   truncated?: boolean;
 }
 
+interface Quota extends Totals {
+  name: string;
+  is_zookeeper?: boolean;
+  keys_limit?: string;
+  bytes_limit?: string;
+}
+
 interface Usage extends Totals {
   header: { revision: string };
   entries?: Entry[];
   omitted?: string;
+  quotas?: Quota[];
 }
 
 export function UsageScreen(): JSX.Element {
@@ -71,6 +80,7 @@ function PrefixUsage({ prefix }: { prefix: Bytes }): JSX.Element {
       <Failure text={job.error} />
       {job.busy && <p class="quiet">Measuring…</p>}
       {isReadable && usage && <UsageTable usage={usage} />}
+      {isReadable && usage?.quotas && <QuotaTable quotas={usage.quotas} />}
     </>
   );
 }
@@ -112,7 +122,7 @@ function UsageTable({ usage }: { usage: Usage }): JSX.Element {
         <strong>
           {plural(Number(usage.keys ?? 0), "key")}, {showSize(total)}
         </strong>{" "}
-        <span class="quiet">at revision {usage.header.revision}. Old revisions are not included, but count against the quota.</span>
+        <span class="quiet">at revision {usage.header.revision}. Old revisions are not included, but count against the store's quota.</span>
       </p>
       {usage.entries && (
         <table class="cards usage">
@@ -158,5 +168,53 @@ function UsageRow({ entry, total }: { entry: Entry; total: number }): JSX.Elemen
         </span>
       </td>
     </tr>
+  );
+}
+
+function QuotaTable({ quotas }: { quotas: Quota[] }): JSX.Element {
+  return (
+    <section>
+      <h2>Quotas</h2>
+      <table class="cards">
+        <thead>
+          <tr>
+            <th>Prefix or path</th>
+            <th>Keys</th>
+            <th>Size</th>
+          </tr>
+        </thead>
+        <tbody>
+          {quotas.map((quota, i) => (
+            <tr key={i}>
+              <th scope="row" class="mono break">
+                {quota.name}
+                {quota.is_zookeeper && <small>ZooKeeper</small>}
+              </th>
+              <td data-label="Keys">
+                <QuotaUse used={Number(quota.keys ?? 0)} limit={Number(quota.keys_limit ?? 0)} show={showCount} />
+              </td>
+              <td data-label="Size">
+                <QuotaUse used={Number(quota.bytes ?? 0)} limit={Number(quota.bytes_limit ?? 0)} show={showSize} />
+              </td>
+            </tr>
+          ))}
+        </tbody>
+      </table>
+    </section>
+  );
+}
+
+// A limit of 0 stands for none.
+function QuotaUse({ used, limit, show }: { used: number; limit: number; show: (amount: number) => string }): JSX.Element {
+  if (limit === 0) return <span>{show(used)}</span>;
+  const percent = Math.floor((100 * used) / limit);
+  const warning = percent >= 100 ? "bad" : "warn";
+  return (
+    <span class="use">
+      <span class="meter" aria-hidden="true">
+        <span class={percent >= NEARLY_FULL_PERCENT ? warning : ""} style={{ width: `${Math.min(percent, 100)}%` }} />
+      </span>
+      {show(used)} of {show(limit)} ({percent} %)
+    </span>
   );
 }

@@ -1,5 +1,8 @@
 // The Doctor and Usage screens.
 import assert from "node:assert/strict";
+import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import type { Browser } from "playwright-core";
 import { addUser, enableAuthentication, grant, signIn } from "./accounts";
 import { newCluster, openPage, order, put } from "./browser";
@@ -23,13 +26,18 @@ export async function showsFindings(browser: Browser): Promise<void> {
 }
 
 export async function showsUsage(browser: Browser): Promise<void> {
-  await newCluster({ size: 1, links: false, flags: ["--console=read-only", "--bcrypt-cost=4"] });
+  const folder = await mkdtemp(join(tmpdir(), "conclave-limits-"));
+  const limits = join(folder, "limits.yaml");
+  await writeFile(limits, "quotas: [{prefix: jobs/, keys: 35}, {zookeeper: /<b>, bytes: 1MB}]");
+  await newCluster({ size: 1, links: false, flags: ["--console=read-only", "--bcrypt-cost=4", `--rate-limits-file=${limits}`] });
+  await rm(folder, { recursive: true }); // the member keeps its rules
   for (let i = 0; i < 30; i++) await put(`jobs/${i % 3}/${i}`, "x".repeat(1000 * (1 + (i % 3))));
   await put("config/web", "x".repeat(20_000));
   await put("<img src=x>", "html");
-  const page = await openPage(browser, 0, "#/usage", { height: 430 });
+  const page = await openPage(browser, 0, "#/usage", { height: 640 });
   await see(page, "32 keys");
-  assert.deepEqual(await page.getByRole("rowheader").allTextContents(), ["jobs/", "config/", "<img src=x>"]);
+  assert.deepEqual(await page.getByRole("rowheader").allTextContents(), ["jobs/", "config/", "<img src=x>", "jobs/", "/<b>ZooKeeper"]);
+  await see(page, "30 of 35 (85 %)");
   await screenshot(page, "test-usage");
   await page.getByRole("link", { name: "jobs/" }).click();
   await page.getByRole("link", { name: "jobs/2/" }).click();

@@ -34,6 +34,11 @@ def config_count(name: str, state: str, samples: str = UP, instance: str = "lead
     return leader("a") | {f'conclave_config_{name}{{job="pods",cluster="a",instance="{instance}",state="{state}"}}': samples}
 
 
+def quota(unit: str, used: int) -> Series:
+    labels = 'job="pods",cluster="a",instance="leader-a",prefix="/jobs/",protocol="etcd"'
+    return leader("a") | {f"conclave_quota_used_{unit}{{{labels}}}": f"{used}x20", f"conclave_quota_limit_{unit}{{{labels}}}": "100x20"}
+
+
 # This cluster is part of every case. It must hide no alert of cluster "a".
 HEALTHY = leader("b") | listener("m-b", UP, "b") | target("agent-b", "b", up=UP, conclave_backup_restorable_timestamp_seconds=UP)
 LEADERLESS = target("m1", up=UP, conclave_version=UP, etcd_server_has_leader=DOWN)
@@ -50,6 +55,9 @@ CASES: dict[str, tuple[Series, str]] = {
     "data is corrupt": (leader("a") | target("leader-a", conclave_alarm_corrupt=UP, conclave_store_corruptions=UP), "Corrupt StoreCorrupt"),
     "the cluster does not form": (leader("a") | target("leader-a", conclave_cluster_forming=UP), "NotFormed"),
     "a lease is too large": (leader("a") | target("m1", conclave_large_leases=UP), "LeaseTooLarge"),
+    "a prefix has space": (quota("keys", 79) | quota("bytes", 79), ""),
+    "a prefix has many keys": (quota("keys", 80) | quota("bytes", 1), "PrefixNearlyFull"),
+    "a prefix has many bytes": (quota("bytes", 80), "PrefixNearlyFull"),
     "a client certificate expires": (leader("a") | target("m1", conclave_tls_client_expiry_timestamp_seconds="86400x20"), "ClientCertificateExpiring"),
     "the leader commits nothing": (
         leader("a")
