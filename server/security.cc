@@ -209,9 +209,8 @@ ServerSecurity::ServerSecurity(TlsSettings clients, TlsSettings peers, const Clo
                    Scheduling::kBulk),
       peer_lane_(clock, "tls-peers"),
       clients_(clients, "client", &client_lane_, files, LogWarning, &expiry_),
-      http_only_(HttpOnlyOf(clients), "client", &client_lane_, files, LogWarning, &expiry_),
-      metrics_(MetricsOf(HttpOnlyOf(clients)), "metrics", &client_lane_, files, LogWarning,
-               &expiry_),
+      http_only_(HttpOnlyOf(clients), "client", clients_, files),
+      metrics_(MetricsOf(HttpOnlyOf(clients)), "metrics", clients_, files),
       peers_(std::move(peers), "peer", &peer_lane_, files, LogWarning, &expiry_) {}
 
 }  // namespace conclave::server

@@ -1,5 +1,5 @@
-// Tracks the open connections of clients with certificates, so that a revocation closes them.
-// Thread-safe.
+// Tracks the open connections of clients or peers with certificates, so that a revocation closes
+// them. Thread-safe.
 #pragma once
 
 #include <cstddef>

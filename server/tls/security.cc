@@ -36,14 +36,21 @@ std::string Printable(std::string text) {
 class TlsSecurity::Ends : public std::enable_shared_from_this<Ends> {
  public:
   Ends(TlsSettings settings, std::string what, HandshakeLane* lane, FileSystem& files, LogLine log,
-       ExpiryMonitor* expiry)
+       ExpiryMonitor* expiry, std::shared_ptr<RevocableConnections> connections)
       : settings_(std::move(settings)),
         what_(std::move(what)),
         lane_(lane),
         log_(std::move(log)),
         expiry_(expiry),
         acceptor_(settings_, TlsEnd::kAcceptor, files, log_),
-        dialer_(settings_, TlsEnd::kDialer, files, log_) {}
+        dialer_(settings_, TlsEnd::kDialer, files, log_),
+        connections_(std::move(connections)) {}
+
+  std::shared_ptr<Ends> ForAnotherPort(TlsSettings settings, std::string what,
+                                       FileSystem& files) const {
+    return std::make_shared<Ends>(std::move(settings), std::move(what), lane_, files, log_, expiry_,
+                                  connections_);
+  }
 
   absl::Status CheckFiles(TlsEnd end) {
     return (end == TlsEnd::kAcceptor ? acceptor_ : dialer_).Current().status();
@@ -55,8 +62,8 @@ class TlsSecurity::Ends : public std::enable_shared_from_this<Ends> {
       const std::time_t now = std::time(nullptr);
       if (const auto& own = (*context)->own_expiry()) expiry_->OnLoaded(own_use, *own, now);
       if (const auto& ca = (*context)->ca_expiry()) expiry_->OnLoaded(ca_use, *ca, now);
-      if (const size_t closed = clients_->CloseRevoked(*context); closed > 0) {
-        log_(fmt::format("closed client connections with revoked certificates: {}", closed));
+      if (const size_t closed = connections_->CloseRevoked(*context); closed > 0) {
+        log_(fmt::format("closed {} connections with revoked certificates: {}", what_, closed));
       }
     }
     lane_->RunAfter(kExpiryCheckInterval, [self = shared_from_this(), end, own_use, ca_use] {
@@ -88,9 +95,10 @@ class TlsSecurity::Ends : public std::enable_shared_from_this<Ends> {
                                               settings_.checks_server_name ? host : "",
                                               std::make_unique<SocketStream>(std::move(fd)));
     lane_->Begin(std::move(stream), limit,
-                 [home, done = std::move(done)](absl::Status failure,
-                                                std::unique_ptr<TlsStream> dialled) mutable {
+                 [self = shared_from_this(), home, done = std::move(done)](
+                     absl::Status failure, std::unique_ptr<TlsStream> dialled) mutable {
                    if (!failure.ok()) return Finish(home, std::move(done), std::move(failure));
+                   self->Track(*dialled);
                    Finish(home, std::move(done), std::move(dialled));
                  });
   }
@@ -105,6 +113,10 @@ class TlsSecurity::Ends : public std::enable_shared_from_this<Ends> {
       if (context.ok()) expiry_->OnTrust(what_, (*context)->trust());
     }
     return context;
+  }
+
+  void Track(TlsStream& stream) {
+    if (stream.peer_certificate() != nullptr && expiry_ != nullptr) connections_->Add(stream);
   }
 
   static void Finish(Executor* home, Done done, Secured stream) {
@@ -128,9 +140,9 @@ class TlsSecurity::Ends : public std::enable_shared_from_this<Ends> {
       // Members report their own certificates.
       if (what_ != "peer") {
         stream->KeepInUse(expiry_->clients().OnConnected({expiry.subject, expiry.time}, now));
-        clients_->Add(*stream);
       }
     }
+    Track(*stream);
     if (!settings_.checks_remote_address || certificate == nullptr || !remote.has_value()) {
       return Finish(home, std::move(done), std::move(stream));
     }
@@ -187,7 +199,7 @@ class TlsSecurity::Ends : public std::enable_shared_from_this<Ends> {
   ExpiryMonitor* const expiry_;
   TlsContextSource acceptor_;
   TlsContextSource dialer_;
-  const std::shared_ptr<RevocableConnections> clients_ = std::make_shared<RevocableConnections>();
+  const std::shared_ptr<RevocableConnections> connections_;
   std::map<TlsEnd, std::string> watched_uses_;
   Instant period_began_;
   std::set<std::string> logged_;  // in this period: addresses and reasons
@@ -198,7 +210,13 @@ TlsSecurity::TlsSecurity(TlsSettings settings, std::string what, HandshakeLane* 
                          FileSystem& files, LogLine log, ExpiryMonitor* expiry)
     : lane_(lane),
       ends_(std::make_shared<Ends>(std::move(settings), std::move(what), lane, files,
-                                   std::move(log), expiry)) {}
+                                   std::move(log), expiry,
+                                   std::make_shared<RevocableConnections>())) {}
+
+TlsSecurity::TlsSecurity(TlsSettings settings, std::string what, const TlsSecurity& main,
+                         FileSystem& files)
+    : lane_(main.lane_),
+      ends_(main.ends_->ForAnotherPort(std::move(settings), std::move(what), files)) {}
 
 absl::Status TlsSecurity::CheckFiles(TlsEnd end) { return ends_->CheckFiles(end); }
 

@@ -26,13 +26,16 @@ class TlsSecurity : public TransportSecurity {
   // `expiry` may be null, and must outlive the lane.
   TlsSecurity(TlsSettings settings, std::string what, HandshakeLane* lane, FileSystem& files,
               LogLine log, ExpiryMonitor* expiry = nullptr);
+  // Serves another port with the certificates and the lane of `main`, whose WatchExpiry also closes
+  // this port's connections.
+  TlsSecurity(TlsSettings settings, std::string what, const TlsSecurity& main, FileSystem& files);
 
   // Reads the files that `end` needs, so that a server does not start with bad ones. Blocks;
   // before any other call. Errors are one line that names the flag and the file.
   absl::Status CheckFiles(TlsEnd end);
   // Reloads the files of `end` every few seconds, also without connections, and reports their
-  // expiry and failed reloads to the monitor under these uses. Requires a monitor and a successful
-  // CheckFiles.
+  // expiry and failed reloads to the monitor under these uses. Closes the connections of revoked
+  // certificates. Requires a monitor and a successful CheckFiles.
   void WatchExpiry(TlsEnd end, std::string own_use, std::string ca_use);
 
   void Accept(ScopedFd fd, Executor* home, Done done) override;

@@ -10,6 +10,7 @@
 #include <sstream>
 
 #include "base/net/connector.h"
+#include "base/net/descriptors.h"
 #include "base/net/listener.h"
 #include "base/net/test_loop.h"
 #include "base/posix_file_system.h"
@@ -47,11 +48,13 @@ class TlsSecurityTest : public ::testing::Test {
   }
 
   void Start() {
-    security_ = std::make_unique<TlsSecurity>(settings_, "peer", &lane_, files_,
-                                              [this](std::string_view line) {
-                                                const std::lock_guard<std::mutex> lock(mutex_);
-                                                log_.emplace_back(line);
-                                              });
+    security_ = std::make_unique<TlsSecurity>(
+        settings_, "peer", &lane_, files_,
+        [this](std::string_view line) {
+          const std::lock_guard<std::mutex> lock(mutex_);
+          log_.emplace_back(line);
+        },
+        &expiry_);
     accepts_ = std::make_unique<SecureAccepts>(
         security_.get(), loop_.get(), 10,
         [this](ClientSocket socket) { accepted_ = std::move(socket.stream); });
@@ -106,6 +109,7 @@ class TlsSecurityTest : public ::testing::Test {
   TlsSettings settings_;
   std::mutex mutex_;
   std::vector<std::string> log_;  // guarded by mutex_
+  ExpiryMonitor expiry_{[](std::string_view) {}};
   TestLoop loop_;
   HandshakeLane lane_{loop_.clock(), "tls"};
   std::unique_ptr<TlsSecurity> security_;
@@ -136,6 +140,23 @@ TEST_F(TlsSecurityTest, ANewAuthorityCountsFromTheNextConnectionOn) {
   Put("ca.crt", authority_.pem() + next.pem());
   PutPair(next.Issue({}));
   EXPECT_TRUE(Connects());
+}
+
+TEST_F(TlsSecurityTest, ARevocationClosesOnlyThatPeersAcceptedAndDialledConnections) {
+  Put("revoked.crl", authority_.Revoke({}));
+  settings_.crl_file = directory_ + "/revoked.crl";
+  PutPair(authority_.Issue({.serial = 8}));
+  Start();
+  ASSERT_TRUE(Connects());
+  const std::unique_ptr<ByteStream> revoked[] = {std::move(accepted_), std::move(dialled_)};
+  PutPair(authority_.Issue({.serial = 9}));
+  ASSERT_TRUE(Connects());
+  Put("revoked.crl", authority_.Revoke({8}));
+  security_->WatchExpiry(TlsEnd::kAcceptor, "peer", "peer-ca");
+  ASSERT_TRUE(Logs("closed peer connections with revoked certificates: 2"));
+  for (const auto& stream : revoked) EXPECT_TRUE(PeerHasClosed(stream->fd()));
+  EXPECT_FALSE(PeerHasClosed(accepted_->fd()));
+  EXPECT_FALSE(PeerHasClosed(dialled_->fd()));
 }
 
 TEST_F(TlsSecurityTest, WhoIsRefusedIsLoggedWithTheReason) {

@@ -9,6 +9,7 @@ import re
 import shutil
 import socket
 import ssl
+import struct
 import subprocess
 import tempfile
 import time
@@ -56,6 +57,30 @@ def days_in_metric(member):
     _, page = exchange(member.http_connection(), "/metrics")
     series = re.findall(r'^conclave_tls_certificate_expiry_timestamp_seconds\{use="(.*)"\} (.*)$', page, re.MULTILINE)
     return {use: round((float(value) - time.time()) / DAY) for use, value in series}
+
+
+def keep_connected(stack, context, port, is_zookeeper):
+    """Opens one connection. Returns a function that says if a request on it gets an answer."""
+    link = stack.enter_context(contextlib.closing(http.client.HTTPSConnection("127.0.0.1", port, timeout=HANG_LIMIT_S, context=context)))
+    link.connect()
+    link.auto_open = 0
+
+    def call_zookeeper(request):
+        link.sock.sendall(struct.pack(">i", len(request)) + request)
+        return bool(link.sock.recv(4096))
+
+    def answers():
+        try:
+            if is_zookeeper:
+                return call_zookeeper(struct.pack(">ii", -2, 11))  # a ping
+            link.request("GET", "/metrics")
+            return b"conclave_version" in link.getresponse().read()
+        except (OSError, http.client.HTTPException):
+            return False
+
+    if is_zookeeper:
+        assert call_zookeeper(struct.pack(">iqiqi16x", 0, 0, 1000 * HANG_LIMIT_S, 0, 16)), "no session"
+    return answers
 
 
 class CertsTest(unittest.TestCase):
@@ -434,6 +459,31 @@ class CertsTest(unittest.TestCase):
         with self.assertRaises(http.client.IncompleteRead) as closed:
             watches["ada"].read()
         self.assertEqual(closed.exception.partial, b"")
+
+    def test_revocation_closes_only_that_clients_connections_on_every_listener(self):
+        cluster = self.cluster(3)
+        member, stack = cluster.members[0], self.enterContext(contextlib.ExitStack())
+        ports = {"client": member.client_port}
+        member.terminate()
+        for listener, port in zip(("client-http", "metrics", "zookeeper"), reserve_ports(3), strict=True):
+            self.addCleanup(port.release)
+            ports[listener] = port.number
+            member.cluster_flags.append(f"--listen-{listener}-urls=https://127.0.0.1:{port.number}")
+        cluster.start()
+        self.ask(member, "put", "k", "v")
+        wait_until(lambda: member.metric("conclave_zookeeper_serving"), HANG_LIMIT_S, "the ZooKeeper listener")
+        contexts = {user: self.issue(user) for user in ("revoked", "valid")}
+        links = {(user, name): keep_connected(stack, contexts[user], port, name == "zookeeper") for user in contexts for name, port in ports.items()}
+
+        def expect_served(*users):
+            self.assertEqual({key for key, answers in links.items() if answers()}, {(user, name) for user in users for name in ports})
+
+        expect_served("revoked", "valid")
+        self.cert("revoke", "revoked")
+        give_member_folder(self.certs, member)
+        wait_for_log(member, "closed client connections with revoked certificates: 4")
+        expect_served("valid")
+        self.assertNotIn("closed peer connections", log_of(member))
 
     def test_revocation_lists_of_the_folder_and_the_flag_both_apply_and_survive_corruption(self):
         self.cert("init")
