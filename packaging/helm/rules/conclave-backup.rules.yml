@@ -1,5 +1,6 @@
 # Prometheus alerts for `conclavectl backup run --listen-metrics`: see docs/reference/backup.md.
 # Load this file only if you run the agent, because the first alert fires without one.
+# increase() misses what a process counts before its first scrape, so the whole count applies if the process started within the range.
 groups:
   - name: conclave-backup
     rules:
@@ -38,14 +39,18 @@ groups:
           description: "Restores take longer, and the archive is not pruned. Check the agent's log and the space in its --temp-dir."
 
       - alert: ConclaveBackupDamaged
-        expr: increase(conclave_backup_verification_failures_total[2h]) > 0
+        expr: >-
+          increase(conclave_backup_verification_failures_total[2h]) > 0
+          or (conclave_backup_verification_failures_total > 0 and on (job, instance) time() - conclave_backup_start_timestamp_seconds < 7200)
         labels: {severity: critical}
         annotations:
           summary: "The archive of {{ $labels.instance }} has a missing or corrupt object"
           description: "Run conclavectl backup verify to name it. The agent saves a new snapshot within an hour."
 
       - alert: ConclaveBackupGap
-        expr: increase(conclave_backup_gaps_total[1h]) > 0
+        expr: >-
+          increase(conclave_backup_gaps_total[1h]) > 0
+          or (conclave_backup_gaps_total > 0 and on (job, instance) time() - conclave_backup_start_timestamp_seconds < 3600)
         labels: {severity: warning}
         annotations:
           summary: "The cluster compacted revisions before {{ $labels.instance }} archived them"

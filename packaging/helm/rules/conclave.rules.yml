@@ -1,5 +1,6 @@
 # Prometheus alerts for Conclave. See docs/operations/monitoring.md. The labels job, namespace and cluster tell clusters apart.
 # Rules on series that etcd also exports match conclave_version, so that they do not fire for etcd.
+# increase() misses what a process counts before its first scrape, so the whole count applies if the process started within the range.
 groups:
   - name: conclave-availability
     rules:
@@ -218,14 +219,18 @@ groups:
           description: "It normally gets the leader's state within seconds. Check its log for the cause of the delay (docs/operations/troubleshooting.md)."
 
       - alert: ConclaveStatesDiffer
-        expr: increase(conclave_divergences_found_total[1h]) > 0
+        expr: >-
+          increase(conclave_divergences_found_total[1h]) > 0
+          or (conclave_divergences_found_total > 0 and on (job, instance) time() - process_start_time_seconds < 3600)
         labels: {severity: warning}
         annotations:
           summary: "The leader {{ $labels.instance }} found a member whose state differs from the majority's"
           description: "The member repairs itself. Check its memory and its disk, because stored data has changed."
 
       - alert: ConclaveSnapshotsFail
-        expr: increase(conclave_snapshots_receive_failed_total[30m]) > 3
+        expr: >-
+          increase(conclave_snapshots_receive_failed_total[30m]) > 3
+          or (conclave_snapshots_receive_failed_total > 3 and on (job, instance) time() - process_start_time_seconds < 1800)
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -290,7 +295,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "A client certificate in use at {{ or $labels.cluster $labels.job }} expires in {{ $value | humanizeDuration }}"
-          description: "That client cannot connect afterwards. conclavectl doctor names it (docs/operations/security.md#certificate-expiry)."
+          description: "That client then loses its connections. conclavectl doctor names it (docs/operations/security.md#certificate-expiry)."
       - alert: ConclaveCertificateReloadFailed
         expr: conclave_tls_reload_failed == 1
         for: 2m
@@ -317,7 +322,9 @@ groups:
           description: "conclavectl doctor names the configuration, and conclavectl config status shows the reasons."
 
       - alert: ConclaveLogLinesDropped
-        expr: increase(conclave_log_lines_dropped_total[15m]) > 0
+        expr: >-
+          increase(conclave_log_lines_dropped_total[15m]) > 0
+          or (conclave_log_lines_dropped_total > 0 and on (job, instance) time() - process_start_time_seconds < 900)
         labels: {severity: info}
         annotations:
           summary: "{{ $labels.instance }} dropped log lines because a log output is too slow"

@@ -24,7 +24,7 @@ struct MetricsConnection {
 };
 
 // Reads what has arrived, and answers a complete request. Returns true if the connection is done.
-bool AnswerRequest(MetricsConnection& connection, const Agent& agent) {
+bool AnswerRequest(MetricsConnection& connection, const Agent& agent, int64_t started_ms) {
   constexpr size_t kRequestBytesMax = 8192;
   std::array<char, 2048> buffer{};
   const ssize_t size = read(connection.socket, buffer.data(), buffer.size());
@@ -36,7 +36,7 @@ bool AnswerRequest(MetricsConnection& connection, const Agent& agent) {
   std::string_view status = "200 OK";
   std::string body = "ok\n";
   if (line == "GET /metrics") {
-    body = MetricsPage(agent);
+    body = MetricsPage(agent, started_ms);
   } else if (line == "GET /readyz" && agent.status().restorable_ms == 0) {
     status = "503 Service Unavailable";
     body = "the agent has not uploaded a restorable backup yet; its log has the cause\n";
@@ -54,7 +54,7 @@ bool AnswerRequest(MetricsConnection& connection, const Agent& agent) {
 
 }  // namespace
 
-std::string MetricsPage(const Agent& agent) {
+std::string MetricsPage(const Agent& agent, int64_t started_ms) {
   const AgentStatus status = agent.status();
   std::string page;
   const auto add = [&page](std::string_view name, auto value, std::string_view help) {
@@ -62,6 +62,7 @@ std::string MetricsPage(const Agent& agent) {
         "# HELP conclave_backup_{0} {1}\n# TYPE conclave_backup_{0} {2}\nconclave_backup_{0} {3}\n",
         name, help, name.ends_with("_total") ? "counter" : "gauge", value);
   };
+  add("start_timestamp_seconds", started_ms / 1000, "The time at which the agent started.");
   add("restorable_timestamp_seconds", static_cast<double>(status.restorable_ms) / 1000,
       "The newest time that the archive can restore.");
   add("snapshot_timestamp_seconds", status.snapshot_ms / 1000, "The time of the newest snapshot.");
@@ -119,7 +120,7 @@ absl::StatusOr<std::unique_ptr<MetricsListener>> MetricsListener::Start(const st
 }
 
 MetricsListener::MetricsListener(int socket, const Agent& agent)
-    : socket_(socket), agent_(agent), thread_([this] { Serve(); }) {}
+    : socket_(socket), agent_(agent), started_ms_(agent.now_ms()), thread_([this] { Serve(); }) {}
 
 MetricsListener::~MetricsListener() {
   stopping_ = true;
@@ -138,7 +139,7 @@ void MetricsListener::Serve() {
     if (accepted >= 0) connections.push_back({.socket = accepted});
     bool is_evicted = connections.size() > kConnectionsMax;  // applies to the first only
     for (MetricsConnection& each : connections) {
-      if (is_evicted || AnswerRequest(each, agent_)) {
+      if (is_evicted || AnswerRequest(each, agent_, started_ms_)) {
         close(each.socket);
         each.socket = -1;
       }

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <atomic>
+#include <cstdint>
 #include <memory>
 #include <string>
 #include <thread>
@@ -12,8 +13,8 @@
 
 namespace conclave::backup {
 
-// Returns the page /metrics.
-std::string MetricsPage(const Agent& agent);
+// Returns the page /metrics. The counters were 0 at `started_ms`.
+std::string MetricsPage(const Agent& agent, int64_t started_ms);
 
 // Serves up to 64 connections on its own thread, with one request each. A further connection
 // replaces the oldest one.
@@ -30,6 +31,7 @@ class MetricsListener {
 
   const int socket_;
   const Agent& agent_;
+  const int64_t started_ms_;
   std::atomic<bool> stopping_ = false;
   std::thread thread_;
 };

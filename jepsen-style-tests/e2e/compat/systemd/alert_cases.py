@@ -1,6 +1,9 @@
 """Cases for `promtool test rules` that one cluster cannot show: other job names, several clusters, and targets that disappear."""
 
 import json
+import re
+
+from e2e import REPOSITORY
 
 Series = dict[str, str]
 # Each series has one sample a minute, and the alerts are compared after 20 minutes.
@@ -95,22 +98,64 @@ CASES: dict[str, tuple[Series, str]] = {
     "an agent never started": (target("agent", job="conclave-backup", up=DOWN), "BackupAgentDown"),
 }
 
+# The counter of each alert on a rare event.
+EVENTS = {
+    "BackupGap": "conclave_backup_gaps_total",
+    "BackupDamaged": "conclave_backup_verification_failures_total",
+    "StatesDiffer": "conclave_divergences_found_total",
+    "SnapshotsFail": "conclave_snapshots_receive_failed_total",
+    "LogLinesDropped": "conclave_log_lines_dropped_total",
+}
+# The samples of such a counter and of its process's start time, and if the events are recent.
+COUNTS = {
+    "grows": ("0x7 4x12", "-100000x20", True),
+    "grew before the first scrape of a new process": ("_x8 4x12", "_x8 470x12", True),
+    "is the same after a restart": ("4x20", "-100000x7 470x12", True),
+    "is 0 in a new process": ("_x8 0x12", "_x8 470x12", False),
+    "is old, and Prometheus is new": ("_x8 4x12", "_x8 -100000x12", False),
+    "is old, and Prometheus was down": ("4x2 _x5 4x12", "-100000x2 _x5 -100000x12", False),
+}
+
+
+def counting(counter: str, counts: str, started: str) -> Series:
+    start = "conclave_backup_start_timestamp_seconds" if counter.startswith("conclave_backup") else "process_start_time_seconds"
+    return target("m1", **{counter: counts, start: started})
+
+
+CASES |= {
+    f"{counter} {name}": (counting(counter, counts, started), alert if is_recent else "")
+    for alert, counter in EVENTS.items()
+    for name, (counts, started, is_recent) in COUNTS.items()
+}
+
+
+def promtool_case(name: str, series: Series, query: str, labels: list[str]) -> dict:
+    """Returns a test that the query gives 1 for exactly these sets of labels."""
+    return {
+        "name": name,
+        "interval": "1m",
+        "input_series": [{"series": key, "values": values} for key, values in (HEALTHY | series).items()],
+        "promql_expr_test": [{"expr": query, "eval_time": "20m", "exp_samples": [{"labels": each, "value": 1} for each in labels]}],
+    }
+
+
+def dashboard_cases() -> list[dict]:
+    """Returns the tests of the panels that count events over hours or days."""
+    text = (REPOSITORY / "docs/operations/monitoring/conclave-dashboard.json").read_text(encoding="utf-8")
+    queries = [json.loads(quoted).replace("$job", "pods") for quoted in re.findall(r'"expr": (".*increase\(.*\[\d+[hd]\].*")', text)]
+    assert queries
+    return [
+        promtool_case(f"{query}: {name}", counting(re.findall(r"\w+_total", query)[0], counts, started), f"count(({query}) >= 4)", ["{}"] if is_recent else [])
+        for query in queries
+        for name, (counts, started, is_recent) in COUNTS.items()
+    ]
+
 
 def promtool_cases(rules_folder: str) -> str:
     """Returns the content of promtool's test file."""
+    firing = 'count by (alertname, cluster) (ALERTS{alertstate="firing"})'
     tests = [
-        {
-            "name": name,
-            "interval": "1m",
-            "input_series": [{"series": key, "values": values} for key, values in (HEALTHY | series).items()],
-            "promql_expr_test": [
-                {
-                    "expr": 'count by (alertname, cluster) (ALERTS{alertstate="firing"})',
-                    "eval_time": "20m",
-                    "exp_samples": [{"labels": f'{{alertname="Conclave{alert}",cluster="a"}}', "value": 1} for alert in alerts.split()],
-                }
-            ],
-        }
+        promtool_case(name, series, firing, [f'{{alertname="Conclave{alert}",cluster="a"}}' for alert in alerts.split()])
         for name, (series, alerts) in CASES.items()
     ]
-    return json.dumps({"rule_files": [f"{rules_folder}/*.rules.yml"], "tests": tests})
+    return json.dumps({"rule_files": [f"{rules_folder}/*.rules.yml"], "tests": tests + dashboard_cases()})
