@@ -21,6 +21,9 @@ metadata:
 spec:
   secretName: {{ include (printf "conclave.%sSecret" .) $ | quote }}
   issuerRef: {{ toJson $issuer }}
+  # cert-manager copies a renewed CA into ca.crt only when it renews this certificate, so it does that every 7 days.
+  duration: 2160h
+  renewBefore: 1992h
   privateKey: {algorithm: ECDSA}
   {{- if eq . "root" }}
   commonName: root

@@ -171,6 +171,11 @@ def renders_platform_options(_: Release) -> None:
     for settings, groups in (("", cluster + backup), (",backup.to=", cluster)):
         assert rendered("PrometheusRule", f"monitoring.alerts=true{settings}")[0]["spec"]["groups"] == groups
 
+    # A CA with cert-manager's defaults is renewed 30 days before it expires, and must reach the Secrets before the alert at 21 days.
+    member, root = (item["spec"] for item in rendered("Certificate", "tls.certManager.enabled=true,tls.certManager.issuerRef.name=ca"))
+    for spec in (member, root):
+        assert 0 < int(spec["duration"].removesuffix("h")) - int(spec["renewBefore"].removesuffix("h")) < (30 - 21) * 24, spec
+
     old = rendered("", "image.tag=0.4.0")
     assert "--require-healthy" not in str(old) and "/readyz" not in str([item for item in old if item["kind"] == "Deployment"])
 
