@@ -65,6 +65,21 @@ securityContext:
 {{ int .Values.size }} {{ include "conclave.tlsArgs" . | fromYamlArray | first }}
 {{- end }}
 
+{{/* A hash of the members' StatefulSet and Services. */}}
+{{- define "conclave.hash" -}}
+{{ include "conclave.servers" (list $ "member") | sha256sum | trunc 12 }}
+{{- end }}
+
+{{/* That hash for this revision and for up to 50 that were applied before, separated by spaces. */}}
+{{- define "conclave.applied" -}}
+{{- $hashes := include "conclave.hash" . }}
+{{- range list "" "-history" }}
+{{- $stored := lookup "v1" "ConfigMap" $.Release.Namespace (print (include "conclave.name" $) .) }}
+{{- $hashes = printf "%s %s" $hashes (dig "data" "applied" "" $stored) }}
+{{- end }}
+{{- splitList " " $hashes | compact | uniq | chunk 51 | first | join " " }}
+{{- end }}
+
 {{/* The flags that secure a server. The first one identifies the kind of security. */}}
 {{- define "conclave.tlsArgs" -}}
 {{- $certManager := default dict .Values.tls.certManager }}

@@ -10,6 +10,7 @@ metadata:
 data:
   size: {{ .Values.size | int | quote }}
   layout: {{ include "conclave.layout" . | quote }}
+  applied: {{ include "conclave.applied" . | quote }}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget

@@ -18,6 +18,7 @@ metadata:
   annotations:
     helm.sh/hook: {{ $hook }}
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    helm.sh/hook-output-log-policy: hook-failed
 spec:
   backoffLimit: 2
   activeDeadlineSeconds: 240
@@ -34,7 +35,22 @@ spec:
           {{- include "conclave.container" $ | nindent 10 }}
           {{- if $isRollback }}
           # A rollback that keeps the size and the kind of TLS needs no quorum, because it may be the repair.
-          command: [sh, -c, 'conclavectl cluster resize "$@" || [ "$DEPLOYED" = "{{ include "conclave.layout" $ }}" ]', sh]
+          # Helm also stores rejected upgrades as revisions. A rollback to one of those must pass the upgrade's check.
+          command:
+            - sh
+            - -c
+            - |
+              case " $APPLIED $HISTORY " in
+                *" {{ include "conclave.hash" $ }} "*)
+                  conclavectl cluster resize "$@" || [ "$DEPLOYED" = "{{ include "conclave.layout" $ }}" ] ;;
+                *)
+                  echo "This revision is not known to have run, so the rollback is checked as an upgrade."
+                  conclavectl cluster resize "$@"{{ if not (include "conclave.hasOldImage" $) }} --require-healthy{{ end }} ;;
+              esac && exit
+              echo 'The rollback is rejected, and has changed no pod. Helm blocks upgrades until another rollback succeeds.'
+              echo 'Find the last deployed revision in `helm -n {{ $.Release.Namespace }} history {{ $.Release.Name }}`, and run `helm -n {{ $.Release.Namespace }} rollback {{ $.Release.Name }} REVISION`.'
+              exit 1
+            - sh
           {{- else if $gitOps }}
           # Without Helm's record of the release, the Job also runs before the first installation.
           command: [sh, -c, '[ -z "$DEPLOYED" ] || exec conclavectl cluster resize "$@"', sh]
@@ -44,6 +60,12 @@ spec:
           env:
             - name: DEPLOYED
               valueFrom: {configMapKeyRef: {name: {{ $name }}, key: {{ $isRollback | ternary "layout" "size" }}, optional: true}}
+            {{- if $isRollback }}
+            - name: APPLIED
+              valueFrom: {configMapKeyRef: {name: {{ $name }}, key: applied, optional: true}}
+            - name: HISTORY
+              valueFrom: {configMapKeyRef: {name: {{ $name }}-history, key: applied, optional: true}}
+            {{- end }}
           args:
             - {{ quote $size }}
             {{- if not (or $isRollback (include "conclave.hasOldImage" $)) }}
@@ -70,5 +92,21 @@ spec:
         - name: certs
           secret: {secretName: {{ include "conclave.rootSecret" $ | quote }}, optional: {{ $gitOps }}, defaultMode: 288}  # 0440
       {{- end }}
+{{- end }}
+{{- if not $isTemplate }}
+---
+# A rollback also rolls back the list in the members' ConfigMap. This copy stays, so that a second rollback can undo the first.
+# Helm writes it only after the upgrade's Job has passed.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ $name }}-history
+  namespace: {{ quote .Release.Namespace }}
+  labels: {{- include "conclave.labels" (list $ "resize") | nindent 4 }}
+  annotations:
+    helm.sh/hook: pre-upgrade
+    helm.sh/hook-weight: "1"
+data:
+  applied: {{ include "conclave.applied" . | quote }}
 {{- end }}
 {{- end }}

@@ -46,8 +46,12 @@ def lock_survives_upgrade_lost_volume_and_resize(release: Release) -> None:
             assert release.expect_healthy(size)[0] == before[0]
 
 
+def last_deployed(release: Release) -> int:
+    return max(entry["revision"] for entry in json.loads(release.helm("history", "conclave", "--output=json")) if entry["status"] == "deployed")
+
+
 def upgrade_with_a_member_down(release: Release) -> None:
-    """The upgrade fails and restarts no pod. A rollback passes."""
+    """The upgrade fails and restarts no pod, and so does a rollback to it. A rollback to the installation passes."""
     release.install()
     before = release.expect_healthy()
     others = [release.pod(1), release.pod(2)]
@@ -56,8 +60,12 @@ def upgrade_with_a_member_down(release: Release) -> None:
         assert "pre-upgrade" in release.failed_upgrade(NEW_FLAG)
         assert "conclave-0 cannot vote" in release.log("conclave-resize")
         release.helm("rollback", "conclave", "1", TIMEOUT)
+        error = error_of("helm", "-n", release.namespace, "rollback", "conclave", TIMEOUT)  # to the rejected upgrade
+        assert "conclave-0 cannot vote" in error and "rollback conclave REVISION" in error, error
+        release.helm("rollback", "conclave", last_deployed(release), TIMEOUT)
     assert release.expect_healthy() == before
     assert [release.pod(1), release.pod(2)] == others
+    release.helm("rollback", "conclave", "2", TIMEOUT)  # The healthy cluster passes the upgrade's check.
 
 
 def break_and_roll_back(release: Release) -> None:
@@ -72,6 +80,19 @@ def break_and_roll_back(release: Release) -> None:
 def rollback_without_a_quorum(release: Release) -> None:
     release.install("size=1")
     break_and_roll_back(release)
+
+
+def undoing_a_rollback_without_a_quorum(release: Release) -> None:
+    """The second rollback returns to a revision that is newer than the deployed one, but was not rejected."""
+    release.create("ConfigMap", {"name": "needed"}, data={"value": "a"})
+    release.install("size=1", "extraEnv[0].name=NEEDED,extraEnv[0].valueFrom.configMapKeyRef.name=needed,extraEnv[0].valueFrom.configMapKeyRef.key=value")
+    before = release.expect_healthy(1)
+    release.upgrade("--wait", "--set-json=extraEnv=[]")
+    release.kubectl("delete", "configmap/needed")
+    release.helm("rollback", "conclave", TIMEOUT)
+    wait(lambda: any('"needed" not found' in event["message"] for event in release.items("events")), "the only member cannot start")
+    release.helm("rollback", "conclave", "--wait", TIMEOUT)
+    assert release.expect_healthy(1) == before
 
 
 def tls_after_a_trial(release: Release) -> None:
@@ -89,8 +110,7 @@ def tls_after_a_trial(release: Release) -> None:
     release.put()
     assert "cannot disable TLS" in release.failed_upgrade("--set=tls.enabled=false")
     assert "conclave-rollback" in error_of("helm", "-n", release.namespace, "rollback", "conclave", "1", TIMEOUT)
-    deployed = [entry["revision"] for entry in json.loads(release.helm("history", "conclave", "--output=json")) if entry["status"] == "deployed"]
-    release.helm("rollback", "conclave", max(deployed), TIMEOUT)
+    release.helm("rollback", "conclave", last_deployed(release), TIMEOUT)
     release.upgrade("--wait")
     assert release.expect_healthy() == before
 
@@ -130,5 +150,6 @@ CASES = (
     upgrade_with_a_member_down,
     tls_after_a_trial,
     rollback_without_a_quorum,
+    undoing_a_rollback_without_a_quorum,
     rollback_with_git_ops,
 )
