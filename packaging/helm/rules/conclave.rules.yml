@@ -235,7 +235,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} cannot catch up: its snapshot transfers keep failing"
-          description: "Usually its disk has no space for a second copy of the store (docs/operations/troubleshooting.md)."
+          description: "Usually its disk has no space for a second copy of the store, or --snapshot-send-bytes-per-second is below the rate of writes. Its log has the cause."
 
       - alert: ConclaveRangesRefused
         expr: rate(conclave_ranges_refused_total[5m]) > 0
@@ -295,7 +295,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "A client certificate in use at {{ or $labels.cluster $labels.job }} expires in {{ $value | humanizeDuration }}"
-          description: "That client then loses its connections. conclavectl doctor names it (docs/operations/security.md#certificate-expiry)."
+          description: "That client cannot connect afterwards. conclavectl doctor names it (docs/operations/security.md#certificate-expiry)."
       - alert: ConclaveCertificateReloadFailed
         expr: conclave_tls_reload_failed == 1
         for: 2m
