@@ -2,6 +2,8 @@
 // Knows nothing of revisions: reads of the past are past.h's. Part of KeySpace; apply lane.
 #pragma once
 
+#include <cstddef>
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>

@@ -3,6 +3,7 @@
 // while serving, so any lane may read.
 #pragma once
 
+#include <cstdint>
 #include <functional>
 #include <string>
 #include <string_view>
