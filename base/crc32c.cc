@@ -6,8 +6,10 @@
 
 #if defined(__x86_64__)
 #include <nmmintrin.h>
-#elif defined(__ARM_FEATURE_CRC32)
+#elif defined(__aarch64__)
 #include <arm_acle.h>
+
+#include "base/posix_cpu.h"
 #endif
 
 namespace conclave {
@@ -52,14 +54,21 @@ bool HasInstruction() {
   static const bool has = __builtin_cpu_supports("sse4.2") != 0;
   return has;
 }
-#elif defined(__ARM_FEATURE_CRC32)
-#define CRC32C_TARGET
-uint64_t AddWord(uint64_t sum, uint64_t word) {
+#elif defined(__aarch64__)
+#if defined(__clang__)
+#define CRC32C_TARGET __attribute__((target("crc")))
+#else
+#define CRC32C_TARGET __attribute__((target("+crc")))
+#endif
+CRC32C_TARGET uint64_t AddWord(uint64_t sum, uint64_t word) {
   return __crc32cd(static_cast<uint32_t>(sum), word);
 }
-uint32_t AddByte(uint32_t sum, uint8_t byte) { return __crc32cb(sum, byte); }
+CRC32C_TARGET uint32_t AddByte(uint32_t sum, uint8_t byte) { return __crc32cb(sum, byte); }
 
-constexpr bool HasInstruction() { return true; }
+bool HasInstruction() {
+  static const bool has = HasArmCrcInstructions();
+  return has;
+}
 #endif
 
 #if defined(CRC32C_TARGET)
