@@ -36,7 +36,8 @@ BUILDS = {
     "fuzz": {"fuzz_http2": "fuzz"},
 }
 CHECKS = [".ci/tidy", ".ci/a_test.py", ".ci/lint"]
-STEPS = [*CHECKS, "scripts/test-on-debian-13", "scripts/test-on-conda", "build/asan/bin/conclave-sim", "build/release/bin/conclave-sim"]
+PLATFORMS = ["scripts/test-on-debian-13", "scripts/test-on-conda", "scripts/test-on-arm64"]
+STEPS = [*CHECKS, *PLATFORMS, "build/asan/bin/conclave-sim", "build/release/bin/conclave-sim"]
 TIER_2_REMEMBERED = ["dev:unlabelled", "asan:engine_test", "tsan:net_test", "tsan:client_stress"]
 TIER_2_ALWAYS = [*CHECKS, "dev:wal_test", "dev:sim_fixed", "dev:crash"]
 TIER_3_TESTS = [f"{build}:{test}" for build, tests in BUILDS.items() for test in tests if build != "dev" and test != "sim_fixed"]

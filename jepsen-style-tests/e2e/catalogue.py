@@ -375,6 +375,7 @@ add_scenario("catchup_timing", "timing", "catchup", "conclave-crash-load conclav
 # ---- by name only: these need files that the repository does not have, or write to it ----
 
 add("sanitized_server", "", "e2e.faults.lifetime.sanitized", f"{CHAOS} {LIFETIME}", "protoc cc")  # script_tests.cmake adds it to two builds
+add("architectures", "", "e2e.compat.architectures", f"{CTL} conclave-snapshot", "protoc")  # scripts/test-on-arm64 runs it
 add("released_record", "", "e2e.compat.released.record", SERVER, "protoc")
 add("schema_corpus", "", "e2e.client.schema.corpus", "conclave-schema-judge")
 
