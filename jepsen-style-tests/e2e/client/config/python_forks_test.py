@@ -44,10 +44,12 @@ if __name__ == '__main__':
     sys.exit()
 """
 FORK_SERVER_SERVICE = """
-import conclave
+import conclave, os, time
 c = conclave.config('checkout')
 def work(divisor):
-    c.value / divisor
+    value = c.value
+    while not os.path.exists('go'): time.sleep(0.01)
+    value / divisor
 """
 
 
@@ -133,6 +135,9 @@ class Forks(ReportsTest):
         self.tool.file("service.py", FORK_SERVER_SERVICE)
         # The readers inherit the pipe, so `cat` waits for them.
         service = self.program("sh", "-c", '"$@" 2>&1 | cat', "sh", sys.executable, "-B", self.tool.file("main.py", FORK_SERVER), preload, str(divisor))
+        # On a busy machine, a process that exits right after its first read may never report.
+        wait_until(lambda: len(self.instances()) == (3 if preload == "preload" else 2), HANG_LIMIT_S, "all processes to report")
+        self.tool.file("go", "")
         self.assertEqual(service.wait(HANG_LIMIT_S), 0, service.output())
         return list(self.last_states().values())
 
