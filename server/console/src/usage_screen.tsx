@@ -188,7 +188,7 @@ function QuotaTable({ quotas }: { quotas: Quota[] }): JSX.Element {
             <tr key={i}>
               <th scope="row" class="mono break">
                 {quota.name}
-                {quota.is_zookeeper && <small>ZooKeeper</small>}
+                {quota.is_zookeeper && <small> (ZooKeeper)</small>}
               </th>
               <td data-label="Keys">
                 <QuotaUse used={Number(quota.keys ?? 0)} limit={Number(quota.keys_limit ?? 0)} show={showCount} />

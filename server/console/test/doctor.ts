@@ -36,7 +36,7 @@ export async function showsUsage(browser: Browser): Promise<void> {
   await put("<img src=x>", "html");
   const page = await openPage(browser, 0, "#/usage", { height: 640 });
   await see(page, "32 keys");
-  assert.deepEqual(await page.getByRole("rowheader").allTextContents(), ["jobs/", "config/", "<img src=x>", "jobs/", "/<b>ZooKeeper"]);
+  assert.deepEqual(await page.getByRole("rowheader").allTextContents(), ["jobs/", "config/", "<img src=x>", "jobs/", "/<b> (ZooKeeper)"]);
   await see(page, "30 of 35 (85 %)");
   await screenshot(page, "test-usage");
   await page.getByRole("link", { name: "jobs/" }).click();
