@@ -124,7 +124,7 @@
   BUG(kWipedMemberVotes, 94, "a machine that lost its disk goes on as if it had never said anything", "raft: one vote per term") \
   /* Leader priority. */ \
   BUG(kPriorityNotTold, 96, "a member does not tell its priority", "leadership: priority") \
-  BUG(kPreferredLaggard, 97, "leadership goes to a preferred member that has not caught up", "unit test: raft/core/classical_bugs_elections_test.cc") \
+  BUG(kPreferredLaggard, 97, "leadership goes to a preferred member that has not caught up", "unit test: raft/core/testing/classical_bugs_elections_test.cc") \
   /* Lease checkpoints. */ \
   BUG(kLeaseCheckpointKept, 98, "a renewal leaves the checkpoint of its lease for the next leader", "lease rules: no early expiry") \
   BUG(kLeaseCheckpointNotApplied, 99, "a new leader gives every lease its full TTL again", "lease rules: no late expiry") \
@@ -162,7 +162,7 @@
   BUG(kColdReadForgotten, 124, "a member that has waited for the disk once applies nothing any more", "liveness: a healed core does not serve; lease-rules: lease-late-expiry") \
   BUG(kPassedOverEventsMissed, 125, "recent events have a gap where nobody was watching", "check: failed") \
   BUG(kSnapshotLogLetGoEarly, 126, "the log is let go once a member holds the state, though it is behind", "unit test: server/stages/snapshot_seeded_bugs_test.cc") \
-  BUG(kRefusedWindowReopened, 127, "a window is as wide as before once what ran ahead has been refused", "unit test: raft/core/classical_bugs_replication_test.cc") \
+  BUG(kRefusedWindowReopened, 127, "a window is as wide as before once what ran ahead has been refused", "unit test: raft/core/testing/classical_bugs_replication_test.cc") \
   /* Calls on I/O lanes. */ \
   BUG(kRelayedEndUntold, 128, "a service is not told that a call of an I/O lane is over", "unit test: server/lanes/lanes_seeded_bugs_test.cc") \
   BUG(kRelayedRoomUntold, 129, "a service is not told that a client of an I/O lane has room again", "unit test: server/lanes/lanes_seeded_bugs_test.cc") \
@@ -175,7 +175,7 @@
   BUG(kFirstKeyReadTwice, 133, "a range has the key twice at which a second lane has begun to read", "unit test: server/api/kv/range_seeded_bugs_test.cc") \
   BUG(kPutOfOtherSizeNotTold, 134, "a range that is answered as it is read announces an old size", "unit test: kvstore/store_seeded_bugs_test.cc") \
   /* What other members say. */ \
-  BUG(kEarlierPreVoteCounted, 140, "what a pre-vote was granted counts for the next attempt as well", "unit test: raft/core/classical_bugs_elections_test.cc") \
+  BUG(kEarlierPreVoteCounted, 140, "what a pre-vote was granted counts for the next attempt as well", "unit test: raft/core/testing/classical_bugs_elections_test.cc") \
   BUG(kFaultOverlooked, 141, "a message that no sound member can have sent is taken for true", "check: failed") \
   BUG(kPayloadNotChecked, 142, "an entry that nobody can apply enters the log", "fatal: ended itself; raft: refused") \
   BUG(kChangeAnsweredEarly, 143, "a follower answers a change before its own member list has it", "unit test: server/api/maintenance/membership_seeded_bugs_test.cc") \
@@ -272,7 +272,7 @@
   BUG(kRequestConfirmsOtherReads, 240, "a follower's read request confirms the reads of other members", "raft: read index") \
   BUG(kLearnerRequestConfirms, 241, "a learner's read request counts as a voter's", "raft: read index") \
   BUG(kRequestConfirmsMinority, 242, "the leader and one follower confirm a read without being a majority", "raft: read index") \
-  BUG(kRequestIgnoresOldVoters, 243, "a follower's read request is checked against the new voters only", "unit test: raft/core/classical_bugs_reads_test.cc") \
+  BUG(kRequestIgnoresOldVoters, 243, "a follower's read request is checked against the new voters only", "unit test: raft/core/testing/classical_bugs_reads_test.cc") \
   BUG(kRequestBeforeOwnTermCommit, 244, "a new leader answers a follower before it has committed in its term", "raft: read index") \
   /* The only key of a lease. */ \
   BUG(kLargeDeleteKeepsLeaseKey, 245, "a lease remembers a key that a large delete has removed", "check: failed") \

@@ -18,7 +18,7 @@ raft::Disk LogOf(const raft::CoreState& core) {
           .entries = core.log.Slice(core.log.first_index(), core.log.last_index())};
 }
 
-// In the order in which a member does it (raft/core/test_cluster.cc).
+// In the order in which a member does it (raft/core/testing/test_cluster.cc).
 void TellCluster(ClusterChecker& cluster, const Move& move, const Reaction& reaction,
                  ClusterChecker::Holds holds) {
   const Member& member = reaction.after;

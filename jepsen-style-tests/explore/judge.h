@@ -12,8 +12,8 @@
 #include "absl/container/flat_hash_map.h"
 #include "jepsen-style-tests/explore/interned.h"
 #include "jepsen-style-tests/explore/moves.h"
-#include "raft/core/cluster_checker.h"
-#include "raft/core/request_checker.h"
+#include "raft/core/testing/cluster_checker.h"
+#include "raft/core/testing/request_checker.h"
 
 namespace conclave::explore {
 

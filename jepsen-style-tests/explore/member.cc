@@ -9,7 +9,7 @@
 #include "jepsen-style-tests/explore/rest.h"
 #include "raft/core/follower.h"
 #include "raft/core/overloaded.h"
-#include "raft/core/trace_text.h"
+#include "raft/core/testing/trace_text.h"
 
 namespace conclave::explore {
 namespace {

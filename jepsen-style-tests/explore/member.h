@@ -1,6 +1,6 @@
 // One member as a plain value, and what becomes of it and is sent when it takes a step. The same as
-// in raft/core/test_cluster.h, but nothing is changed in place, so any state can be stepped in
-// every way. One thread.
+// in raft/core/testing/test_cluster.h, but nothing is changed in place, so any state can be stepped
+// in every way. One thread.
 #pragma once
 
 #include <cstddef>
@@ -12,8 +12,8 @@
 
 #include "jepsen-style-tests/explore/world.h"
 #include "raft/core/core.h"
-#include "raft/core/disk.h"
 #include "raft/core/state.h"
+#include "raft/core/testing/disk.h"
 
 namespace conclave::explore {
 

@@ -5,8 +5,8 @@
 
 #include "fmt/format.h"
 #include "jepsen-style-tests/explore/ended_member.h"
-#include "raft/core/trace_commands.h"
-#include "raft/core/trace_text.h"
+#include "raft/core/testing/trace_commands.h"
+#include "raft/core/testing/trace_text.h"
 
 namespace conclave::explore {
 namespace {

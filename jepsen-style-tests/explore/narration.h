@@ -1,5 +1,6 @@
-// Tells a way through a world as a golden trace (raft/core/golden_trace.h): the commands that make
-// the same happen to a TestCluster, which has checks of its own, and all that comes of them.
+// Tells a way through a world as a golden trace (raft/core/testing/golden_trace.h): the commands
+// that make the same happen to a TestCluster, which has checks of its own, and all that comes of
+// them.
 #pragma once
 
 #include <string>

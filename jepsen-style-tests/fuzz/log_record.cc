@@ -7,7 +7,7 @@
 #include "jepsen-style-tests/fuzz/target.h"
 #include "raft/core/overloaded.h"
 #include "raft/wal/record.h"
-#include "raft/wal/wal_world.h"
+#include "raft/wal/testing/wal_world.h"
 
 namespace conclave::fuzz::log_record {
 namespace {

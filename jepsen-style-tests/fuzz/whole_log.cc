@@ -7,7 +7,7 @@
 #include "base/check.h"
 #include "base/coding.h"
 #include "jepsen-style-tests/fuzz/target.h"
-#include "raft/wal/wal_world.h"
+#include "raft/wal/testing/wal_world.h"
 
 namespace conclave::fuzz::whole_log {
 namespace {

@@ -9,34 +9,38 @@ if(NOT PROJECT_IS_TOP_LEVEL)
 endif()
 
 conclave_library(conclave_raft_core_checker
-  SOURCES cluster_checker.cc disk.cc read_confirmations.cc
+  SOURCES testing/cluster_checker.cc testing/disk.cc testing/read_confirmations.cc
   DEPS conclave_raft_core absl::function_ref absl::inlined_vector fmt::fmt)
 
 conclave_library(conclave_raft_core_testing
   SOURCES
-    driven_cluster.cc golden_trace.cc request_checker.cc storm.cc test_cluster.cc trace_commands.cc trace_text.cc
+    testing/driven_cluster.cc testing/golden_trace.cc testing/request_checker.cc testing/storm.cc testing/test_cluster.cc
+    testing/trace_commands.cc testing/trace_text.cc
   DEPS conclave_raft_core_checker)
 
 conclave_test(raft_core_test
   SOURCES
-    core_contract_test.cc configurations_test.cc memory_log_test.cc progress_test.cc invariants_test.cc progress_property_test.cc
-    membership_property_test.cc log_property_test.cc
-  APART cluster_checker_test.cc append_property_test.cc
-  APART quorum_test.cc durability_property_test.cc commit_property_test.cc
+    testing/core_contract_test.cc configurations_test.cc memory_log_test.cc progress_test.cc invariants_test.cc progress_property_test.cc
+    membership_property_test.cc testing/log_property_test.cc
+  APART testing/cluster_checker_test.cc testing/append_property_test.cc
+  APART quorum_test.cc durability_property_test.cc testing/commit_property_test.cc
   APART quorum_property_test.cc message_check_property_test.cc
   APART
-    core_election_test.cc core_reads_test.cc core_replication_test.cc thesis_3_elections_test.cc thesis_3_log_test.cc
-    thesis_4_membership_test.cc thesis_5_compaction_test.cc thesis_6_clients_test.cc thesis_9_10_test.cc votes_property_test.cc
-  APART strange_messages_property_test.cc
+    testing/core_election_test.cc testing/core_reads_test.cc testing/core_replication_test.cc testing/thesis_3_elections_test.cc
+    testing/thesis_3_log_test.cc
+    testing/thesis_4_membership_test.cc testing/thesis_5_compaction_test.cc testing/thesis_6_clients_test.cc testing/thesis_9_10_test.cc
+    votes_property_test.cc
+  APART testing/strange_messages_property_test.cc
   DEPS conclave_raft_core_testing
   ONE_THREAD LABELS unit main)
-conclave_test(raft_core_random_test SOURCES core_random_test.cc DEPS conclave_raft_core_testing ONE_THREAD LABELS unit main)
-conclave_test(raft_core_storm_bugs_test SOURCES storm_bugs_test.cc DEPS conclave_raft_core_testing_sim LABELS sim)
-conclave_test(raft_core_golden_test SOURCES golden_trace_test.cc DEPS conclave_raft_core_testing conclave_source_path ONE_THREAD)
+conclave_test(raft_core_random_test SOURCES testing/core_random_test.cc DEPS conclave_raft_core_testing ONE_THREAD LABELS unit main)
+conclave_test(raft_core_storm_bugs_test SOURCES testing/storm_bugs_test.cc DEPS conclave_raft_core_testing_sim LABELS sim)
+conclave_test(raft_core_golden_test SOURCES testing/golden_trace_test.cc DEPS conclave_raft_core_testing conclave_source_path ONE_THREAD)
 # With the seeded bugs, so that each test of a classical bug can show that it would notice it.
 conclave_test(raft_core_bugs_test
   SOURCES
-    classical_bugs_disks_test.cc classical_bugs_elections_test.cc classical_bugs_membership_test.cc classical_bugs_reads_test.cc
-    classical_bugs_replication_test.cc
+    testing/classical_bugs_disks_test.cc testing/classical_bugs_elections_test.cc testing/classical_bugs_membership_test.cc
+    testing/classical_bugs_reads_test.cc
+    testing/classical_bugs_replication_test.cc
   DEPS conclave_raft_core_testing_sim
   ONE_THREAD)

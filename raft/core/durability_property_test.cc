@@ -10,8 +10,8 @@
 #include "base/random.h"
 #include "fmt/format.h"
 #include "raft/core/core.h"
-#include "raft/core/disk.h"
-#include "raft/core/small_logs.h"
+#include "raft/core/testing/disk.h"
+#include "raft/core/testing/small_logs.h"
 
 namespace conclave::raft {
 namespace {

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "raft/core/core.h"
-#include "raft/core/small_logs.h"
+#include "raft/core/testing/small_logs.h"
 
 namespace conclave::raft {
 namespace {

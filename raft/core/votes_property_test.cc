@@ -6,7 +6,7 @@
 
 #include "fmt/format.h"
 #include "raft/core/core.h"
-#include "raft/core/small_logs.h"
+#include "raft/core/testing/small_logs.h"
 
 namespace conclave::raft {
 namespace {

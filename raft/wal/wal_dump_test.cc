@@ -14,7 +14,7 @@
 #include "base/posix_executor.h"
 #include "base/posix_file_system.h"
 #include "base/test_latch.h"
-#include "raft/wal/wal_world.h"
+#include "raft/wal/testing/wal_world.h"
 
 namespace conclave::raft {
 namespace {

@@ -4,7 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "base/text.h"
-#include "raft/wal/wal_world.h"
+#include "raft/wal/testing/wal_world.h"
 
 namespace conclave::raft {
 namespace {

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "base/memory_file_system.h"
-#include "raft/core/disk.h"
+#include "raft/core/testing/disk.h"
 #include "raft/wal/record.h"
 #include "raft/wal/wal.h"
 

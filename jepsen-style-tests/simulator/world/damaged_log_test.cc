@@ -12,7 +12,7 @@
 
 #include "base/manual_executor.h"
 #include "base/random.h"
-#include "raft/wal/wal_stored_log.h"
+#include "raft/wal/testing/wal_stored_log.h"
 
 namespace conclave::sim {
 namespace {

@@ -7,7 +7,7 @@
 
 #include "base/check.h"
 #include "jepsen-style-tests/simulator/world/world.h"
-#include "raft/core/cluster_checker.h"
+#include "raft/core/testing/cluster_checker.h"
 #include "server/stages/node.h"
 
 namespace conclave::sim {

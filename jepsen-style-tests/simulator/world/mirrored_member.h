@@ -13,7 +13,7 @@
 #include "jepsen-style-tests/simulator/world/damaged_log.h"
 #include "raft/core/configurations.h"
 #include "raft/core/core.h"
-#include "raft/core/disk.h"
+#include "raft/core/testing/disk.h"
 #include "raft/wal/wal.h"
 
 namespace conclave::sim {

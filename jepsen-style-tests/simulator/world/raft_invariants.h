@@ -18,10 +18,10 @@
 
 #include "jepsen-style-tests/simulator/world/mirrored_member.h"
 #include "kvstore/store.h"
-#include "raft/core/cluster_checker.h"
 #include "raft/core/core.h"
-#include "raft/core/findings.h"
-#include "raft/core/read_confirmations.h"
+#include "raft/core/testing/cluster_checker.h"
+#include "raft/core/testing/findings.h"
+#include "raft/core/testing/read_confirmations.h"
 #include "raft/wal/wal.h"
 
 namespace conclave::sim {

@@ -6,6 +6,7 @@ conclave_library(conclave_peer
 # The unit tests of the pieces, and the network over loopback.
 conclave_test(conclave_peer_test
   SOURCES call_table_test.cc frame_test.cc handshake_test.cc
-  APART peer_link_tls_test.cc peer_network_calls_test.cc peer_network_hostile_test.cc peer_network_members_test.cc peer_network_test.cc
-    peer_network_congestion_test.cc peer_test_members.cc
+  APART testing/peer_link_tls_test.cc testing/peer_network_calls_test.cc testing/peer_network_hostile_test.cc
+    testing/peer_network_members_test.cc peer_network_test.cc
+    testing/peer_network_congestion_test.cc testing/peer_test_members.cc
   DEPS conclave_peer ONE_THREAD)

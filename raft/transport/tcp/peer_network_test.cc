@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "raft/transport/tcp/peer_test_members.h"
+#include "raft/transport/tcp/testing/peer_test_members.h"
 
 namespace conclave::server {
 namespace {
