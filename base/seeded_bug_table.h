@@ -94,7 +94,7 @@
   BUG(kAdoptSkipsEvents, 68, "watchers stay synced when a snapshot replaces the state", "watch rules: complete") \
   BUG(kAdoptKeepsLeases, 69, "the leases of before stay when a snapshot replaces the state", "raft: state machine safety") \
   BUG(kSnapshotSwapUnsynced, 70, "nothing is synced when a snapshot's engine becomes the live one", "raft: durability") \
-  BUG(kRemovedIdForgotten, 71, "the id of a removed member can come back", "unit test: kvstore/store_seeded_bugs_test.cc") \
+  BUG(kRemovedIdForgotten, 71, "the id of a removed member can come back", "unit test: kvstore/testing/store_seeded_bugs_test.cc") \
   BUG(kSnapshotResumeSkipsRow, 72, "a snapshot that is gone on with lacks the row after the last one", "snapshots: damaged") \
   /* The membership service. */ \
   BUG(kMemberChangeJudgedEarly, 73, "a change of membership is judged before earlier ones are applied", "unit test: server/api/maintenance/membership_seeded_bugs_test.cc") \
@@ -128,7 +128,7 @@
   /* Lease checkpoints. */ \
   BUG(kLeaseCheckpointKept, 98, "a renewal leaves the checkpoint of its lease for the next leader", "lease rules: no early expiry") \
   BUG(kLeaseCheckpointNotApplied, 99, "a new leader gives every lease its full TTL again", "lease rules: no late expiry") \
-  BUG(kLeaseCheckpointInherited, 100, "a lease takes over the checkpoint of an earlier one of its id", "unit test: kvstore/store_seeded_bugs_test.cc") \
+  BUG(kLeaseCheckpointInherited, 100, "a lease takes over the checkpoint of an earlier one of its id", "unit test: kvstore/testing/store_seeded_bugs_test.cc") \
   /* The quota. */ \
   BUG(kKeptBytesOnlyGrow, 101, "compaction does not bring down what counts for the quota", "space: never over") \
   BUG(kQuotaAlarmKept, 102, "an alarm for want of space stays on when there is room again", "space: never over") \
@@ -173,7 +173,7 @@
   BUG(kChangeOutOfOrder, 132, "a range amid a drain misses what changed after the range before it", "revision oracle: counts; raft: state machine safety") \
   /* Long ranges on two lanes. */ \
   BUG(kFirstKeyReadTwice, 133, "a range has the key twice at which a second lane has begun to read", "unit test: server/api/kv/range_seeded_bugs_test.cc") \
-  BUG(kPutOfOtherSizeNotTold, 134, "a range that is answered as it is read announces an old size", "unit test: kvstore/store_seeded_bugs_test.cc") \
+  BUG(kPutOfOtherSizeNotTold, 134, "a range that is answered as it is read announces an old size", "unit test: kvstore/testing/store_seeded_bugs_test.cc") \
   /* What other members say. */ \
   BUG(kEarlierPreVoteCounted, 140, "what a pre-vote was granted counts for the next attempt as well", "unit test: raft/core/testing/classical_bugs_elections_test.cc") \
   BUG(kFaultOverlooked, 141, "a message that no sound member can have sent is taken for true", "check: failed") \

@@ -10,23 +10,25 @@ conclave_library(conclave_kvstore
     result_table.cc store_state.cc validate.cc
   DEPS conclave_kv_auth conclave_kv_common conclave_kv_engine conclave_kv_lease conclave_kv_mvcc conclave_kv_tree conclave_kv_watch)
 conclave_library(conclave_kv_oracle_rules
-  SOURCES oracle_rules.cc
+  SOURCES testing/oracle_rules.cc
   DEPS conclave_protos)
 conclave_library(conclave_kv_store_oracle
-  SOURCES kept_history.cc store_oracle.cc
+  SOURCES testing/kept_history.cc testing/store_oracle.cc
   DEPS conclave_kv_common conclave_kv_mvcc conclave_kv_oracle_rules)
 conclave_test(conclave_kvstore_test
   SOURCES
-    adopt_test.cc chain_test.cc compaction_test.cc judge_command_test.cc key_layout_test.cc kv_encoding_test.cc mvcc_store_test.cc
-    result_table_test.cc store_crash_test.cc store_model_test.cc txn_test.cc large_values_test.cc loaded_engine_test.cc range_view_test.cc usage_test.cc
+    testing/adopt_test.cc chain_test.cc testing/compaction_test.cc judge_command_test.cc testing/key_layout_test.cc kv_encoding_test.cc
+    mvcc_store_test.cc
+    result_table_test.cc testing/store_crash_test.cc testing/store_model_test.cc testing/txn_test.cc testing/large_values_test.cc
+    testing/loaded_engine_test.cc testing/range_view_test.cc testing/usage_test.cc
     errors_test.cc command_check_test.cc command_test.cc request_identity_test.cc
-  APART members_test.cc range_test.cc validate_test.cc
-  APART raise_test.cc txn_read_test.cc
+  APART members_test.cc testing/range_test.cc validate_test.cc
+  APART testing/raise_test.cc testing/txn_read_test.cc
   DEPS conclave_kvstore conclave_kv_store_oracle SLOW_UNDER_TSAN LABELS unit main)
-conclave_test(kv_large_command_test SOURCES large_command_test.cc revoke_batch_test.cc DEPS conclave_kvstore SLOW_UNDER_TSAN)
+conclave_test(kv_large_command_test SOURCES large_command_test.cc testing/revoke_batch_test.cc DEPS conclave_kvstore SLOW_UNDER_TSAN)
 # The same code with the bugs that can be switched on.
 conclave_test(kvstore_seeded_bugs_test
-  SOURCES large_values_faults_test.cc store_seeded_bugs_test.cc
+  SOURCES testing/large_values_faults_test.cc testing/store_seeded_bugs_test.cc
   DEPS conclave_kvstore_sim conclave_kv_store_oracle_sim ONE_THREAD)
 
 add_subdirectory(proto)

@@ -7,8 +7,8 @@
 
 #include "kvstore/engine/snapshot.h"
 #include "kvstore/mvcc/keys.h"
-#include "kvstore/random_log.h"
-#include "kvstore/test_store.h"
+#include "kvstore/testing/random_log.h"
+#include "kvstore/testing/test_store.h"
 
 namespace conclave::kv {
 namespace {

@@ -6,7 +6,7 @@
 #include "base/text.h"
 #include "gtest/gtest.h"
 #include "kvstore/command.h"
-#include "kvstore/random_requests.h"
+#include "kvstore/testing/random_requests.h"
 #include "kvstore/tree/tree_command.h"
 
 namespace conclave::kv {

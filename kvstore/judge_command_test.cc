@@ -4,10 +4,10 @@
 
 #include <string>
 
-#include "kvstore/deep_field.h"
 #include "kvstore/errors.h"
 #include "kvstore/mvcc/keys.h"
-#include "kvstore/test_store.h"
+#include "kvstore/testing/deep_field.h"
+#include "kvstore/testing/test_store.h"
 
 namespace conclave::kv {
 namespace {

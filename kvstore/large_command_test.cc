@@ -11,10 +11,10 @@
 #include <vector>
 
 #include "kvstore/engine/engine_steps.h"
-#include "kvstore/random_requests.h"
-#include "kvstore/test_store.h"
+#include "kvstore/testing/random_requests.h"
+#include "kvstore/testing/test_store.h"
 #include "kvstore/validate.h"
-#include "kvstore/watch/recording_sink.h"
+#include "kvstore/watch/testing/recording_sink.h"
 
 namespace conclave::kv {
 namespace {

@@ -17,7 +17,7 @@
 #include "base/text.h"
 #include "kvstore/errors.h"
 #include "kvstore/proto/roster.pb.h"
-#include "kvstore/test_store.h"
+#include "kvstore/testing/test_store.h"
 
 namespace conclave::kv {
 namespace {

@@ -12,8 +12,8 @@
 #include "kvstore/engine/snapshot.h"
 #include "kvstore/errors.h"
 #include "kvstore/mvcc/keys.h"
-#include "kvstore/random_requests.h"
-#include "kvstore/test_store.h"
+#include "kvstore/testing/random_requests.h"
+#include "kvstore/testing/test_store.h"
 #include "kvstore/validate.h"
 
 namespace conclave::kv {

@@ -8,8 +8,8 @@
 #include <utility>
 
 #include "base/text.h"
-#include "kvstore/random_requests.h"
-#include "kvstore/store_oracle.h"
+#include "kvstore/testing/random_requests.h"
+#include "kvstore/testing/store_oracle.h"
 #include "kvstore/validate.h"
 
 namespace conclave::checker {

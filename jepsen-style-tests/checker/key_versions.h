@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "jepsen-style-tests/checker/kv_history.h"
-#include "kvstore/oracle_rules.h"
 #include "kvstore/proto/rpc.pb.h"
+#include "kvstore/testing/oracle_rules.h"
 
 namespace conclave::checker {
 

@@ -5,7 +5,7 @@
 
 #include "google/protobuf/unknown_field_set.h"
 #include "jepsen-style-tests/fuzz/target.h"
-#include "kvstore/deep_field.h"
+#include "kvstore/testing/deep_field.h"
 
 namespace conclave::fuzz {
 namespace {

@@ -1,6 +1,6 @@
 // Compactions of revisions, at recent ones and at implausible ones: what others read and watch must
 // bear it. Nothing is judged here; the revision oracle knows what was compacted, and every member
-// is looked at when it has removed what is dead (kvstore/kept_history.h).
+// is looked at when it has removed what is dead (kvstore/testing/kept_history.h).
 #include <algorithm>
 #include <string>
 #include <string_view>

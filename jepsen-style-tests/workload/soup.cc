@@ -7,7 +7,7 @@
 
 #include "jepsen-style-tests/workload/all_workloads.h"
 #include "jepsen-style-tests/workload/requests.h"
-#include "kvstore/random_requests.h"
+#include "kvstore/testing/random_requests.h"
 
 namespace conclave::sim {
 

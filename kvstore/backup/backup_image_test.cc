@@ -12,7 +12,7 @@
 #include "kvstore/backup/walk_image.h"
 #include "kvstore/proto/auth_change.pb.h"
 #include "kvstore/proto/lease.pb.h"
-#include "kvstore/test_store.h"
+#include "kvstore/testing/test_store.h"
 
 namespace conclave::kv {
 namespace {

@@ -15,7 +15,7 @@
 #include "kvstore/engine/leveldb_home.h"
 #include "kvstore/engine/memory_engine.h"
 #include "kvstore/engine/scrubber.h"
-#include "kvstore/large_values_fixture.h"
+#include "kvstore/testing/large_values_fixture.h"
 
 namespace conclave::kv {
 namespace {

@@ -14,10 +14,10 @@
 #include "kvstore/backup/backup_image.h"
 #include "kvstore/backup/etcd_buckets.h"
 #include "kvstore/backup/snapshot_status.h"
-#include "kvstore/deep_field.h"
 #include "kvstore/engine/leveldb_loader.h"
 #include "kvstore/errors.h"
-#include "kvstore/test_store.h"
+#include "kvstore/testing/deep_field.h"
+#include "kvstore/testing/test_store.h"
 
 namespace conclave::kv {
 namespace {

@@ -8,8 +8,8 @@
 #include <string>
 
 #include "kvstore/backup/salvage_store.h"
-#include "kvstore/large_values_fixture.h"
 #include "kvstore/mvcc/key_check.h"
+#include "kvstore/testing/large_values_fixture.h"
 
 namespace conclave::kv {
 namespace {

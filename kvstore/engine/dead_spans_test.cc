@@ -12,7 +12,7 @@
 #include "base/random.h"
 #include "kvstore/engine/cached_only.h"
 #include "kvstore/engine/engine_steps.h"
-#include "kvstore/test_store.h"
+#include "kvstore/testing/test_store.h"
 
 namespace conclave::kv {
 namespace {

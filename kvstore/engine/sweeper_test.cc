@@ -8,8 +8,8 @@
 
 #include "absl/time/clock.h"
 #include "kvstore/engine/engine_steps.h"
-#include "kvstore/large_values_fixture.h"
-#include "kvstore/test_store.h"
+#include "kvstore/testing/large_values_fixture.h"
+#include "kvstore/testing/test_store.h"
 
 namespace conclave::kv {
 namespace {

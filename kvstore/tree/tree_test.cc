@@ -7,7 +7,7 @@
 #include "base/test_scale.h"
 #include "kvstore/backup/tree_check.h"
 #include "kvstore/proto/auth_change.pb.h"
-#include "kvstore/test_store.h"
+#include "kvstore/testing/test_store.h"
 #include "kvstore/tree/layout.h"
 #include "kvstore/tree/test_requests.h"
 

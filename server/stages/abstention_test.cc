@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "kvstore/test_store.h"
+#include "kvstore/testing/test_store.h"
 #include "server/stages/integrity_stage.h"
 
 namespace conclave::server {

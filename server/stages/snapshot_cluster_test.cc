@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "kvstore/watch/recording_sink.h"
+#include "kvstore/watch/testing/recording_sink.h"
 #include "server/stages/test_cluster.h"
 
 namespace conclave::server {

@@ -7,7 +7,7 @@
 #include <string>
 
 #include "kvstore/engine/memory_home.h"
-#include "kvstore/test_store.h"
+#include "kvstore/testing/test_store.h"
 
 namespace conclave::server {
 namespace {

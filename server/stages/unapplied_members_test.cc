@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "kvstore/command.h"
-#include "kvstore/deep_field.h"
+#include "kvstore/testing/deep_field.h"
 #include "raft/core/configuration.h"
 
 namespace conclave::server {

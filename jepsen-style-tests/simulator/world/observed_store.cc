@@ -4,7 +4,7 @@
 
 #include "base/check.h"
 #include "kvstore/command.h"
-#include "kvstore/kept_history.h"
+#include "kvstore/testing/kept_history.h"
 
 namespace conclave::sim {
 

@@ -6,9 +6,9 @@
 #include <vector>
 
 #include "absl/strings/escaping.h"
-#include "kvstore/deep_field.h"
 #include "kvstore/errors.h"
 #include "kvstore/request_identity.h"
+#include "kvstore/testing/deep_field.h"
 #include "server/api/test_api.h"
 
 namespace conclave::server {

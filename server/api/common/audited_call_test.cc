@@ -7,8 +7,8 @@
 #include <utility>
 
 #include "google/protobuf/text_format.h"
-#include "kvstore/deep_field.h"
 #include "kvstore/errors.h"
+#include "kvstore/testing/deep_field.h"
 #include "nlohmann/json.hpp"
 #include "server/api/common/inner_call.h"
 #include "server/api/test_api.h"

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "kvstore/errors.h"
-#include "kvstore/random_requests.h"
+#include "kvstore/testing/random_requests.h"
 #include "server/api/test_api.h"
 
 namespace conclave::server {

@@ -16,7 +16,7 @@
 #include "base/text.h"
 #include "kvstore/backup/backup_image.h"
 #include "kvstore/restored_revision.h"
-#include "kvstore/test_store.h"
+#include "kvstore/testing/test_store.h"
 #include "raft/core/configuration.h"
 #include "server/config/command_line.h"
 #include "server/config/join_flags.h"

@@ -1,4 +1,4 @@
-"""Tests `conclavectl usage` with real servers. kvstore/usage_test.cc compares the sums with a full scan of random stores.
+"""Tests `conclavectl usage` with real servers. kvstore/testing/usage_test.cc compares the sums with a full scan of random stores.
 
     python3 -m e2e ctl_usage [unittest's arguments]
 

@@ -13,9 +13,9 @@
 #include "base/posix_executor.h"
 #include "kvstore/engine/cached_only.h"
 #include "kvstore/engine/snapshot.h"
-#include "kvstore/large_values_fixture.h"
 #include "kvstore/mvcc/keys.h"
 #include "kvstore/mvcc/record.h"
+#include "kvstore/testing/large_values_fixture.h"
 
 namespace conclave::kv {
 namespace {

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "base/random.h"
-#include "kvstore/test_store.h"
+#include "kvstore/testing/test_store.h"
 
 namespace conclave::kv {
 

@@ -1,4 +1,4 @@
-#include "kvstore/oracle_rules.h"
+#include "kvstore/testing/oracle_rules.h"
 
 #include <algorithm>
 

@@ -10,9 +10,9 @@
 #include "kvstore/engine/leveldb_loader.h"
 #include "kvstore/engine/manifest_tables.h"
 #include "kvstore/engine/snapshot.h"
-#include "kvstore/large_values_fixture.h"
 #include "kvstore/mvcc/keys.h"
-#include "kvstore/test_store.h"
+#include "kvstore/testing/large_values_fixture.h"
+#include "kvstore/testing/test_store.h"
 
 namespace conclave::kv {
 namespace {

@@ -15,7 +15,7 @@
 #include "gtest/gtest.h"
 #include "kvstore/engine/engine_steps.h"
 #include "kvstore/mvcc/history_view.h"
-#include "kvstore/test_store.h"
+#include "kvstore/testing/test_store.h"
 
 namespace conclave::kv {
 namespace {

@@ -8,7 +8,7 @@
 
 #include "kvstore/errors.h"
 #include "kvstore/mvcc/keys.h"
-#include "kvstore/test_store.h"
+#include "kvstore/testing/test_store.h"
 
 namespace conclave::kv {
 namespace {

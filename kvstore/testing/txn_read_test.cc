@@ -7,8 +7,8 @@
 #include <utility>
 
 #include "kvstore/errors.h"
-#include "kvstore/random_requests.h"
-#include "kvstore/test_store.h"
+#include "kvstore/testing/random_requests.h"
+#include "kvstore/testing/test_store.h"
 #include "kvstore/validate.h"
 
 namespace conclave::kv {

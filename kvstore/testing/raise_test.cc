@@ -11,8 +11,8 @@
 #include "kvstore/proto/raise_marker.h"
 #include "kvstore/restored_revision.h"
 #include "kvstore/revision_clock.h"
-#include "kvstore/test_store.h"
-#include "kvstore/watch/recording_sink.h"
+#include "kvstore/testing/test_store.h"
+#include "kvstore/watch/testing/recording_sink.h"
 
 namespace conclave::kv {
 namespace {

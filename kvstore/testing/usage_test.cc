@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "base/random.h"
-#include "kvstore/test_store.h"
+#include "kvstore/testing/test_store.h"
 
 namespace conclave::kv {
 namespace {

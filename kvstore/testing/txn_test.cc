@@ -5,7 +5,7 @@
 #include <functional>
 
 #include "kvstore/errors.h"
-#include "kvstore/test_store.h"
+#include "kvstore/testing/test_store.h"
 
 namespace conclave::kv {
 namespace {

@@ -3,8 +3,8 @@
 
 #include <gtest/gtest.h>
 
-#include "kvstore/random_log.h"
-#include "kvstore/test_store.h"
+#include "kvstore/testing/random_log.h"
+#include "kvstore/testing/test_store.h"
 
 namespace conclave::kv {
 namespace {

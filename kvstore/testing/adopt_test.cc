@@ -14,10 +14,10 @@
 #include "kvstore/engine/leveldb_home.h"
 #include "kvstore/engine/memory_home.h"
 #include "kvstore/engine/snapshot.h"
-#include "kvstore/random_log.h"
-#include "kvstore/test_store.h"
+#include "kvstore/testing/random_log.h"
+#include "kvstore/testing/test_store.h"
 #include "kvstore/watch/key_range.h"
-#include "kvstore/watch/recording_sink.h"
+#include "kvstore/watch/testing/recording_sink.h"
 
 namespace conclave::kv {
 namespace {

@@ -10,7 +10,7 @@
 #include "base/crash_images.h"
 #include "base/with_seeded_bug.h"
 #include "kvstore/engine/scrubber.h"
-#include "kvstore/large_values_fixture.h"
+#include "kvstore/testing/large_values_fixture.h"
 
 namespace conclave::kv {
 namespace {

@@ -8,14 +8,14 @@
 
 #include "base/test_scale.h"
 #include "kvstore/errors.h"
-#include "kvstore/kept_history.h"
 #include "kvstore/mvcc/kept_bytes.h"
 #include "kvstore/mvcc/keys.h"
 #include "kvstore/mvcc/past.h"
 #include "kvstore/mvcc/record.h"
-#include "kvstore/random_requests.h"
-#include "kvstore/store_oracle.h"
-#include "kvstore/test_store.h"
+#include "kvstore/testing/kept_history.h"
+#include "kvstore/testing/random_requests.h"
+#include "kvstore/testing/store_oracle.h"
+#include "kvstore/testing/test_store.h"
 #include "kvstore/validate.h"
 
 namespace conclave::kv {

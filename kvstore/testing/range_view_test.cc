@@ -9,8 +9,8 @@
 #include <string>
 
 #include "kvstore/errors.h"
-#include "kvstore/random_requests.h"
-#include "kvstore/test_store.h"
+#include "kvstore/testing/random_requests.h"
+#include "kvstore/testing/test_store.h"
 
 namespace conclave::kv {
 namespace {

@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "gtest/gtest.h"
-#include "kvstore/watch/fake_history.h"
-#include "kvstore/watch/recording_sink.h"
+#include "kvstore/watch/testing/fake_history.h"
+#include "kvstore/watch/testing/recording_sink.h"
 #include "kvstore/watch/watch_hub.h"
 
 namespace conclave::kv {

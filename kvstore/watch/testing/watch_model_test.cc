@@ -15,8 +15,8 @@
 #include "base/test_scale.h"
 #include "gtest/gtest.h"
 #include "kvstore/proto/rpc.pb.h"
-#include "kvstore/watch/fake_history.h"
 #include "kvstore/watch/key_range.h"
+#include "kvstore/watch/testing/fake_history.h"
 #include "kvstore/watch/watch_hub.h"
 
 namespace conclave::kv {

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "kvstore/errors.h"
-#include "kvstore/test_store.h"
+#include "kvstore/testing/test_store.h"
 
 namespace conclave::kv {
 namespace {

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "kvstore/test_store.h"
+#include "kvstore/testing/test_store.h"
 
 namespace conclave::kv {
 namespace {

@@ -1,10 +1,10 @@
-#include "kvstore/store_oracle.h"
+#include "kvstore/testing/store_oracle.h"
 
 #include <algorithm>
 
 #include "kvstore/errors.h"
-#include "kvstore/oracle_rules.h"
 #include "kvstore/request_identity.h"
+#include "kvstore/testing/oracle_rules.h"
 
 namespace conclave::kv {
 namespace {

@@ -11,8 +11,8 @@
 #include "kvstore/engine/memory_engine.h"
 #include "kvstore/engine/snapshot.h"
 #include "kvstore/errors.h"
-#include "kvstore/kept_history.h"
-#include "kvstore/test_store.h"
+#include "kvstore/testing/kept_history.h"
+#include "kvstore/testing/test_store.h"
 
 namespace conclave::kv {
 namespace {

@@ -1,4 +1,4 @@
-#include "kvstore/kept_history.h"
+#include "kvstore/testing/kept_history.h"
 
 #include <fmt/format.h>
 

@@ -5,7 +5,7 @@
 
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "kvstore/watch/hub_fixture.h"
+#include "kvstore/watch/testing/hub_fixture.h"
 
 namespace conclave::kv {
 namespace {
