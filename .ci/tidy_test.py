@@ -91,7 +91,7 @@ class Includes(TidyTest):
     def test_only_tests_and_the_runner_include_the_table_of_mutants(self):
         for header in ("base/seeded_bug_table.h", "base/with_seeded_bug.h"):
             include = f'#include "{header}"\n'
-            for path in ("raft/core/a.cc", "server/stages/test_cluster.h", "jepsen-style-tests/simulator/world/a.cc"):
+            for path in ("raft/core/a.cc", "server/stages/testing/test_cluster.h", "jepsen-style-tests/simulator/world/a.cc"):
                 self.check("includes", path, include)
             for path in ("raft/core/a_test.cc", "jepsen-style-tests/simulator/runner/a.cc"):
                 self.passes(path, include)

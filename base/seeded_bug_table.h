@@ -145,12 +145,12 @@
   BUG(kPutSpoiled, 110, "now and then a put is applied without its value where its client waits", "integrity: diverged") \
   BUG(kChainsNotCompared, 111, "the leader does not compare the states of the members", "integrity: not fenced") \
   BUG(kFencedServes, 112, "a member whose state is known to be wrong goes on to answer from it", "integrity: served") \
-  BUG(kFencedCampaigns, 113, "a member whose state is known to be wrong asks for votes", "unit test: server/stages/integrity_seeded_bugs_test.cc") \
+  BUG(kFencedCampaigns, 113, "a member whose state is known to be wrong asks for votes", "unit test: server/stages/testing/integrity_seeded_bugs_test.cc") \
   BUG(kChainForgotten, 114, "the sum over what was applied begins anew when a member starts", "integrity: diverged") \
   /* Records in memory. */ \
   BUG(kCacheMissesDelete, 116, "the record cache keeps what a delete removed", "raft: state machine safety; watch-rules: watch-wrong-event") \
   /* Lost states. */ \
-  BUG(kLostStateServed, 117, "a member whose state is lost answers from what little it has", "unit test: server/stages/integrity_seeded_bugs_test.cc") \
+  BUG(kLostStateServed, 117, "a member whose state is lost answers from what little it has", "unit test: server/stages/testing/integrity_seeded_bugs_test.cc") \
   BUG(kLostStateAppliedTo, 118, "a member whose state is lost applies to what little it has", "check: failed") \
   /* Flushes. */ \
   BUG(kHistoryFlushedLast, 119, "a flush makes the state durable before the history it belongs to", "state-hashes: state-diverged; watch-rules: watch-gap; watch-rules: watch-wrong-prev-kv") \
@@ -161,7 +161,7 @@
   BUG(kColdPutApplied, 123, "a put takes a record that is not in memory for absent", "raft: state machine safety") \
   BUG(kColdReadForgotten, 124, "a member that has waited for the disk once applies nothing any more", "liveness: a healed core does not serve; lease-rules: lease-late-expiry") \
   BUG(kPassedOverEventsMissed, 125, "recent events have a gap where nobody was watching", "check: failed") \
-  BUG(kSnapshotLogLetGoEarly, 126, "the log is let go once a member holds the state, though it is behind", "unit test: server/stages/snapshot_seeded_bugs_test.cc") \
+  BUG(kSnapshotLogLetGoEarly, 126, "the log is let go once a member holds the state, though it is behind", "unit test: server/stages/testing/snapshot_seeded_bugs_test.cc") \
   BUG(kRefusedWindowReopened, 127, "a window is as wide as before once what ran ahead has been refused", "unit test: raft/core/testing/classical_bugs_replication_test.cc") \
   /* Calls on I/O lanes. */ \
   BUG(kRelayedEndUntold, 128, "a service is not told that a call of an I/O lane is over", "unit test: server/lanes/lanes_seeded_bugs_test.cc") \
@@ -218,7 +218,7 @@
   BUG(kLaggardsRefusalFinal, 185, "a member refuses by what it knows, however far it lags behind", "permission-rules") \
   /* Flow control. */ \
   BUG(kUncommittedDefers, 186, "a follower defers entries because of a backlog that is not committed", "liveness") \
-  BUG(kRevokedLeaseRenewed, 187, "a leader renews a lease whose revoke is committed but not applied", "unit test: server/stages/flow_control_test.cc") \
+  BUG(kRevokedLeaseRenewed, 187, "a leader renews a lease whose revoke is committed but not applied", "unit test: server/stages/testing/flow_control_test.cc") \
   /* Permissions of watches. */ \
   BUG(kWatchOutlivesPermission, 189, "a watch continues after its user has lost the permission", "permission-rules") \
   /* Snapshots for clients. */ \

@@ -4,7 +4,7 @@
 #include "jepsen-style-tests/fuzz/front_end.h"
 #include "jepsen-style-tests/fuzz/target.h"
 #include "server/http2/protocol_sniffer.h"
-#include "server/http2/test_frames.h"
+#include "server/http2/testing/test_frames.h"
 
 namespace conclave::fuzz::http2 {
 namespace {

@@ -18,7 +18,7 @@
 #include "server/api/common/service.h"
 #include "server/api/member.h"
 #include "server/rpc/fake_call.h"
-#include "server/stages/test_cluster.h"
+#include "server/stages/testing/test_cluster.h"
 
 namespace conclave::server {
 

@@ -10,7 +10,7 @@
 #include "kvstore/proto/rpc.pb.h"
 #include "server/console/console_files.h"
 #include "server/gateway/gateway.h"
-#include "server/http2/server_test_fixture.h"
+#include "server/http2/testing/server_test_fixture.h"
 
 namespace conclave::server {
 namespace {

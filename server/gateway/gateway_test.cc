@@ -10,7 +10,7 @@
 #include "kvstore/proto/rpc.pb.h"
 #include "nlohmann/json.hpp"
 #include "server/gateway/gateway_methods.h"
-#include "server/http2/server_test_fixture.h"
+#include "server/http2/testing/server_test_fixture.h"
 
 namespace conclave::server {
 namespace {

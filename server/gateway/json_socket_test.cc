@@ -8,7 +8,7 @@
 #include "kvstore/proto/rpc.pb.h"
 #include "server/gateway/gateway.h"
 #include "server/gateway/web_socket_test_frames.h"
-#include "server/http2/server_test_fixture.h"
+#include "server/http2/testing/server_test_fixture.h"
 
 namespace conclave::server {
 namespace {

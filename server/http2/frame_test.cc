@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "server/http2/test_frames.h"
+#include "server/http2/testing/test_frames.h"
 
 namespace conclave::server {
 namespace {

@@ -4,7 +4,7 @@
 
 #include "server/http2/frame.h"
 #include "server/http2/http_response_writer.h"
-#include "server/http2/server_test_fixture.h"
+#include "server/http2/testing/server_test_fixture.h"
 
 namespace conclave::server {
 namespace {

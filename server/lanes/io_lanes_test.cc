@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "server/http2/server_test_fixture.h"
+#include "server/http2/testing/server_test_fixture.h"
 
 namespace conclave::server {
 namespace {

@@ -3,7 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "base/with_seeded_bug.h"
-#include "server/http2/server_test_fixture.h"
+#include "server/http2/testing/server_test_fixture.h"
 #include "server/lanes/relayed_call_test_service.h"
 
 namespace conclave::server {

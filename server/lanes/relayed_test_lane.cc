@@ -1,7 +1,7 @@
 // The tests' server behind a relay: all that holds of a call without one holds with it too. Both
 // lanes are the test's one loop, so that nothing is a matter of threads; io_lanes_test.cc has
 // those.
-#include "server/http2/server_test_fixture.h"
+#include "server/http2/testing/server_test_fixture.h"
 #include "server/lanes/call_relay.h"
 
 namespace conclave::server {

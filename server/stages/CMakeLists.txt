@@ -8,25 +8,25 @@ conclave_library(conclave_stages
   DEPS conclave_kvstore conclave_peer_protos conclave_raft_replica fmt::fmt)
 
 conclave_library(conclave_stages_testing
-  SOURCES test_cluster.cc
+  SOURCES testing/test_cluster.cc
   DEPS conclave_stages conclave_raft_transport)
 
 conclave_test(conclave_stages_test
   SOURCES
-    apply_stage_test.cc backlog_test.cc burst_test.cc catch_up_test.cc chain_ring_test.cc chain_round_test.cc chain_wire_test.cc
-    disk_reads_test.cc integrity_test.cc log_watchdog_test.cc lost_state_test.cc node_test.cc
-    read_lanes_test.cc recovery_test.cc snapshot_cluster_test.cc unapplied_members_test.cc
-    abstention_test.cc payload_check_test.cc
+    apply_stage_test.cc testing/backlog_test.cc burst_test.cc testing/catch_up_test.cc chain_ring_test.cc chain_round_test.cc chain_wire_test.cc
+    disk_reads_test.cc testing/integrity_test.cc testing/log_watchdog_test.cc testing/lost_state_test.cc node_test.cc
+    read_lanes_test.cc recovery_test.cc testing/snapshot_cluster_test.cc unapplied_members_test.cc
+    testing/abstention_test.cc testing/payload_check_test.cc
   APART auto_compactor_test.cc
   APART lease_stage_test.cc
-  APART proposer_test.cc
-  APART snapshot_fetcher_test.cc
-  APART snapshot_chunks_test.cc snapshot_source_test.cc store_machine_test.cc
+  APART testing/proposer_test.cc
+  APART testing/snapshot_fetcher_test.cc
+  APART testing/snapshot_chunks_test.cc testing/snapshot_source_test.cc store_machine_test.cc
   DEPS conclave_stages_testing ONE_THREAD)
 conclave_test(stages_space_test
-  SOURCES log_keeper_test.cc space_recovery_test.cc space_watch_test.cc
+  SOURCES testing/log_keeper_test.cc testing/space_recovery_test.cc space_watch_test.cc
   DEPS conclave_stages_testing ONE_THREAD)
 # The same code with the bugs that can be switched on.
 conclave_test(stages_seeded_bugs_test
-  SOURCES integrity_seeded_bugs_test.cc snapshot_seeded_bugs_test.cc flow_control_test.cc
+  SOURCES testing/integrity_seeded_bugs_test.cc testing/snapshot_seeded_bugs_test.cc testing/flow_control_test.cc
   DEPS conclave_stages_testing_sim ONE_THREAD)

@@ -14,7 +14,7 @@
 #include "kvstore/proto/roster.pb.h"
 #include "raft/core/configuration.h"
 #include "server/stages/etcd_errors.h"
-#include "server/stages/test_cluster.h"
+#include "server/stages/testing/test_cluster.h"
 
 namespace conclave::server {
 namespace {

@@ -7,7 +7,7 @@
 
 #include "kvstore/errors.h"
 #include "server/stages/disk_quorum.h"
-#include "server/stages/test_cluster.h"
+#include "server/stages/testing/test_cluster.h"
 
 namespace conclave::server {
 namespace {

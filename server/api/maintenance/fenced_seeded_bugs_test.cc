@@ -10,7 +10,7 @@
 #include "kvstore/proto/lock.pb.h"
 #include "server/api/maintenance/http_routes.h"
 #include "server/api/test_api.h"
-#include "server/stages/spoiled_value.h"
+#include "server/stages/testing/spoiled_value.h"
 
 namespace conclave::server {
 namespace {

@@ -1,4 +1,4 @@
-#include "server/http2/test_client.h"
+#include "server/http2/testing/test_client.h"
 
 #include <gtest/gtest.h>
 #include <nghttp2/nghttp2.h>

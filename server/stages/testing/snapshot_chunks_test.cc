@@ -6,7 +6,7 @@
 #include <string_view>
 #include <utility>
 
-#include "server/stages/snapshot_source_fixture.h"
+#include "server/stages/testing/snapshot_source_fixture.h"
 
 namespace conclave::server::source_test {
 namespace {

@@ -6,7 +6,7 @@
 
 #include "base/manual_executor.h"
 #include "kvstore/errors.h"
-#include "server/stages/test_cluster.h"
+#include "server/stages/testing/test_cluster.h"
 
 namespace conclave::server {
 namespace {

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "kvstore/watch/testing/recording_sink.h"
-#include "server/stages/test_cluster.h"
+#include "server/stages/testing/test_cluster.h"
 
 namespace conclave::server {
 namespace {

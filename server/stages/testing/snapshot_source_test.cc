@@ -9,7 +9,7 @@
 #include <string>
 
 #include "kvstore/engine/snapshot.h"
-#include "server/stages/snapshot_source_fixture.h"
+#include "server/stages/testing/snapshot_source_fixture.h"
 
 namespace conclave::server::source_test {
 namespace {

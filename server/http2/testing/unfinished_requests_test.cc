@@ -8,8 +8,8 @@
 #include "fmt/format.h"
 #include "server/http2/protocol_sniffer.h"
 #include "server/http2/request_account.h"
-#include "server/http2/server_test_fixture.h"
-#include "server/http2/test_frames.h"
+#include "server/http2/testing/server_test_fixture.h"
+#include "server/http2/testing/test_frames.h"
 
 namespace conclave::server {
 namespace {

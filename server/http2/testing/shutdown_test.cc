@@ -4,7 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "base/net/connector.h"
-#include "server/http2/server_test_fixture.h"
+#include "server/http2/testing/server_test_fixture.h"
 
 namespace conclave::server {
 namespace {

@@ -9,7 +9,7 @@
 
 #include "kvstore/mvcc/space_survey.h"
 #include "server/stages/pressure_compactor.h"
-#include "server/stages/test_cluster.h"
+#include "server/stages/testing/test_cluster.h"
 
 namespace conclave::server {
 namespace {

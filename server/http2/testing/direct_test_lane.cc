@@ -1,5 +1,5 @@
 // The tests' server on the lane of its services.
-#include "server/http2/server_test_fixture.h"
+#include "server/http2/testing/server_test_fixture.h"
 
 namespace conclave::server {
 namespace {

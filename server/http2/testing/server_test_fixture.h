@@ -13,7 +13,7 @@
 
 #include "base/net/test_loop.h"
 #include "server/http2/server.h"
-#include "server/http2/test_client.h"
+#include "server/http2/testing/test_client.h"
 
 namespace conclave::server {
 

@@ -10,7 +10,7 @@
 
 #include "base/with_seeded_bug.h"
 #include "kvstore/errors.h"
-#include "server/stages/test_cluster.h"
+#include "server/stages/testing/test_cluster.h"
 
 namespace conclave::server {
 namespace {

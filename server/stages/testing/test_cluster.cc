@@ -1,4 +1,4 @@
-#include "server/stages/test_cluster.h"
+#include "server/stages/testing/test_cluster.h"
 
 #include <algorithm>
 

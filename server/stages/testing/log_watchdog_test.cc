@@ -5,7 +5,7 @@
 #include <memory>
 
 #include "base/manual_executor.h"
-#include "server/stages/test_cluster.h"
+#include "server/stages/testing/test_cluster.h"
 
 namespace conclave::server {
 namespace {

@@ -14,7 +14,7 @@
 #include "kvstore/command_check.h"
 #include "kvstore/proto/rpc.pb.h"
 #include "raft/core/configuration.h"
-#include "server/stages/test_cluster.h"
+#include "server/stages/testing/test_cluster.h"
 
 namespace conclave::server {
 namespace {

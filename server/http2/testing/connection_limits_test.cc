@@ -5,8 +5,8 @@
 #include <sys/socket.h>
 
 #include "server/http2/protocol_sniffer.h"
-#include "server/http2/server_test_fixture.h"
-#include "server/http2/test_frames.h"
+#include "server/http2/testing/server_test_fixture.h"
+#include "server/http2/testing/test_frames.h"
 
 namespace conclave::server {
 namespace {
