@@ -4,9 +4,9 @@
 #include <gtest/gtest.h>
 
 #include "base/posix_executor.h"
-#include "client/transport/generic_test_server.h"
 #include "client/transport/grpc_channel.h"
-#include "client/transport/transport_for_test.h"
+#include "client/transport/testing/generic_test_server.h"
+#include "client/transport/testing/transport_for_test.h"
 
 namespace conclave::core {
 namespace {

@@ -7,7 +7,7 @@
 
 #include "client/transport/grpc_channel.h"
 #include "client/transport/silent_port.h"
-#include "client/transport/transport_for_test.h"
+#include "client/transport/testing/transport_for_test.h"
 
 namespace conclave::core {
 namespace {

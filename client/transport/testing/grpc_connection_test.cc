@@ -6,9 +6,9 @@
 #include <functional>
 
 #include "base/text.h"
-#include "client/transport/generic_test_server.h"
 #include "client/transport/silent_port.h"
-#include "client/transport/transport_for_test.h"
+#include "client/transport/testing/generic_test_server.h"
+#include "client/transport/testing/transport_for_test.h"
 
 namespace conclave::core {
 namespace {

@@ -13,7 +13,7 @@
 #include "base/posix_launcher.h"
 #include "base/text.h"
 #include "client/transport/silent_port.h"
-#include "client/transport/transport_for_test.h"
+#include "client/transport/testing/transport_for_test.h"
 
 namespace conclave::core {
 namespace {
