@@ -44,7 +44,7 @@ endif()
 conclave_test(client_test SOURCES client_test.cc DEPS conclave_client SLOW_UNDER_TSAN)
 
 conclave_test(client_threads_test SOURCES core/callbacks_test.cc core/dial_pace_test.cc core/signals_test.cc core/threads_test.cc DEPS conclave_client_threads SLOW_UNDER_TSAN)
-conclave_test(client_waiting_test SOURCES recipes/waiting_test.cc DEPS conclave_testing_kit SLOW_UNDER_TSAN)
+conclave_test(client_waiting_test SOURCES recipes/testing/waiting_test.cc DEPS conclave_testing_kit SLOW_UNDER_TSAN)
 
 add_subdirectory(examples)
 add_subdirectory(ctl)

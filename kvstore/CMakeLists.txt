@@ -18,10 +18,9 @@ conclave_library(conclave_kv_store_oracle
 conclave_test(conclave_kvstore_test
   SOURCES
     testing/adopt_test.cc chain_test.cc testing/compaction_test.cc judge_command_test.cc testing/key_layout_test.cc kv_encoding_test.cc
-    mvcc_store_test.cc
-    result_table_test.cc testing/store_crash_test.cc testing/store_model_test.cc testing/txn_test.cc testing/large_values_test.cc
-    testing/loaded_engine_test.cc testing/range_view_test.cc testing/usage_test.cc
-    errors_test.cc command_check_test.cc command_test.cc request_identity_test.cc
+    mvcc_store_test.cc result_table_test.cc testing/store_crash_test.cc testing/store_model_test.cc testing/txn_test.cc
+    testing/large_values_test.cc testing/loaded_engine_test.cc testing/range_view_test.cc testing/usage_test.cc errors_test.cc
+    command_check_test.cc command_test.cc request_identity_test.cc
   APART members_test.cc testing/range_test.cc validate_test.cc
   APART testing/raise_test.cc testing/txn_read_test.cc
   DEPS conclave_kvstore conclave_kv_store_oracle SLOW_UNDER_TSAN LABELS unit main)

@@ -5,5 +5,6 @@ conclave_library(conclave_client_recipes
   DEPS conclave_client_core
   OWN fmt::fmt)
 conclave_test(client_rounds_test SOURCES testing/rounds_test.cc DEPS conclave_client_recipes conclave_client_threads)
-conclave_test(client_errors_test SOURCES testing/error_classes_test.cc APART testing/reconnect_test.cc testing/slow_members_test.cc DEPS
-    conclave_client_config ONE_THREAD)
+conclave_test(client_errors_test
+  SOURCES testing/error_classes_test.cc APART testing/reconnect_test.cc testing/slow_members_test.cc
+  DEPS conclave_client_config ONE_THREAD)

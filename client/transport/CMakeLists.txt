@@ -30,8 +30,7 @@ conclave_test(client_options_test SOURCES options_test.cc DEPS conclave_client_o
 conclave_test(client_transport_test
   SOURCES
     boot_clock_test.cc endpoint_test.cc testing/grpc_connection_test.cc grpc_loop_test.cc grpc_transport_test.cc testing/names_test.cc
-    testing/proxy_test.cc
-    testing/slow_link_test.cc
+    testing/proxy_test.cc testing/slow_link_test.cc
   DEPS conclave_client_transport)
 # Needs the etcd of the machine.
 conclave_test(client_transport_tls_test SOURCES testing/tls_test.cc DEPS conclave_client_transport LABELS e2e)

@@ -8,8 +8,9 @@ conclave_library(conclave_kv_engine
   DEPS conclave_base absl::inlined_vector absl::strings absl::time fmt::fmt leveldb::leveldb)
 conclave_test(kv_engine_test
   SOURCES
-    cached_only_test.cc engine_home_test.cc engine_test.cc leveldb_compaction_test.cc leveldb_engine_test.cc testing/leveldb_full_disk_test.cc
-    leveldb_manifest_test.cc testing/leveldb_room_test.cc memory_engine_test.cc read_ahead_test.cc value_collector_test.cc write_buffer_test.cc
+    cached_only_test.cc engine_home_test.cc engine_test.cc leveldb_compaction_test.cc leveldb_engine_test.cc
+    testing/leveldb_full_disk_test.cc leveldb_manifest_test.cc testing/leveldb_room_test.cc memory_engine_test.cc read_ahead_test.cc
+    value_collector_test.cc write_buffer_test.cc
     leveldb_home_test.cc
   APART key_index_test.cc testing/leveldb_damage_test.cc snapshot_test.cc
   DEPS conclave_kv_engine ASAN)

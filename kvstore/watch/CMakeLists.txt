@@ -6,9 +6,8 @@ conclave_library(conclave_kv_watch
 
 conclave_test(conclave_kv_watch_test
   SOURCES
-    event_encoding_test.cc key_range_test.cc key_ranges_test.cc
-    recent_events_test.cc testing/watch_create_test.cc testing/watch_delivery_test.cc testing/watch_model_test.cc
-    testing/watch_large_revision_test.cc testing/watch_progress_test.cc
+    event_encoding_test.cc key_range_test.cc key_ranges_test.cc recent_events_test.cc testing/watch_create_test.cc
+    testing/watch_delivery_test.cc testing/watch_model_test.cc testing/watch_large_revision_test.cc testing/watch_progress_test.cc
   APART progress_schedule_test.cc watcher_index_test.cc
   DEPS conclave_kv_watch conclave_protos
   ONE_THREAD)

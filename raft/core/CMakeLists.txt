@@ -27,9 +27,8 @@ conclave_test(raft_core_test
   APART quorum_property_test.cc message_check_property_test.cc
   APART
     testing/core_election_test.cc testing/core_reads_test.cc testing/core_replication_test.cc testing/thesis_3_elections_test.cc
-    testing/thesis_3_log_test.cc
-    testing/thesis_4_membership_test.cc testing/thesis_5_compaction_test.cc testing/thesis_6_clients_test.cc testing/thesis_9_10_test.cc
-    votes_property_test.cc
+    testing/thesis_3_log_test.cc testing/thesis_4_membership_test.cc testing/thesis_5_compaction_test.cc testing/thesis_6_clients_test.cc
+    testing/thesis_9_10_test.cc votes_property_test.cc
   APART testing/strange_messages_property_test.cc
   DEPS conclave_raft_core_testing
   ONE_THREAD LABELS unit main)
@@ -40,7 +39,6 @@ conclave_test(raft_core_golden_test SOURCES testing/golden_trace_test.cc DEPS co
 conclave_test(raft_core_bugs_test
   SOURCES
     testing/classical_bugs_disks_test.cc testing/classical_bugs_elections_test.cc testing/classical_bugs_membership_test.cc
-    testing/classical_bugs_reads_test.cc
-    testing/classical_bugs_replication_test.cc
+    testing/classical_bugs_reads_test.cc testing/classical_bugs_replication_test.cc
   DEPS conclave_raft_core_testing_sim
   ONE_THREAD)

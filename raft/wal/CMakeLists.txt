@@ -16,8 +16,7 @@ target_link_libraries(conclave-wal PRIVATE conclave_raft_wal_dump)
 conclave_test(wal_test
   SOURCES
     record_test.cc testing/wal_crash_images_test.cc testing/wal_crash_test.cc testing/wal_posix_test.cc testing/wal_recovery_test.cc
-    testing/wal_reserve_test.cc
-    testing/wal_round_trip_test.cc wal_test.cc replay_test.cc testing/wal_failed_sync_test.cc
+    testing/wal_reserve_test.cc testing/wal_round_trip_test.cc wal_test.cc replay_test.cc testing/wal_failed_sync_test.cc
   APART testing/wal_segments_test.cc
   APART testing/wal_unreadable_test.cc
   DEPS conclave_raft_wal conclave_source_path SLOW_UNDER_TSAN LABELS unit main)

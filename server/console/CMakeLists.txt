@@ -18,5 +18,5 @@ target_include_directories(conclave_console_files PUBLIC "${PROJECT_SOURCE_DIR}"
 conclave_library(conclave_console SOURCES console.cc DEPS conclave_console_files conclave_gateway conclave_http2 absl::strings fmt::fmt)
 
 conclave_test(console_test
-  SOURCES ../http2/direct_test_lane.cc ../http2/test_client.cc console_test.cc
+  SOURCES ../http2/testing/direct_test_lane.cc ../http2/testing/test_client.cc console_test.cc
   DEPS conclave_console ONE_THREAD)

@@ -6,7 +6,8 @@ conclave_library(conclave_gateway
 
 conclave_test(gateway_test
   SOURCES
-    ../http2/direct_test_lane.cc ../http2/test_client.cc gateway_test.cc json_messages_test.cc json_pieces_test.cc json_socket_test.cc
+    ../http2/testing/direct_test_lane.cc ../http2/testing/test_client.cc gateway_test.cc json_messages_test.cc json_pieces_test.cc
+    json_socket_test.cc
     gateway_errors_test.cc
   APART web_socket_frames_test.cc
   DEPS conclave_gateway ONE_THREAD)

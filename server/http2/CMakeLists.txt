@@ -17,6 +17,7 @@ conclave_test(http2_parts_test
 
 conclave_test(http2_server_test
   SOURCES
-    testing/conformance_test.cc testing/connection_limits_test.cc testing/direct_test_lane.cc testing/flow_control_test.cc testing/grpc_call_test.cc
-    testing/http1_cuts_test.cc http1_test.cc http_stream_test.cc testing/shutdown_test.cc testing/test_client.cc testing/unfinished_requests_test.cc
+    testing/conformance_test.cc testing/connection_limits_test.cc testing/direct_test_lane.cc testing/flow_control_test.cc
+    testing/grpc_call_test.cc testing/http1_cuts_test.cc http1_test.cc http_stream_test.cc testing/shutdown_test.cc testing/test_client.cc
+    testing/unfinished_requests_test.cc
   DEPS conclave_http2 ONE_THREAD ASAN)

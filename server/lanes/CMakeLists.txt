@@ -3,11 +3,11 @@ conclave_library(conclave_lanes
   DEPS conclave_http2 conclave_net conclave_rpc absl::flat_hash_map fmt::fmt)
 
 # Clients see no difference: the tests of server/http2 and server/gateway, and how lanes differ from it.
-set(tests ../http2/conformance_test.cc ../http2/connection_limits_test.cc ../http2/flow_control_test.cc ../http2/grpc_call_test.cc ../http2/http1_test.cc
-  ../http2/shutdown_test.cc ../http2/test_client.cc ../http2/unfinished_requests_test.cc relayed_test_lane.cc ../gateway/gateway_test.cc ../gateway/json_socket_test.cc)
+set(tests ../http2/testing/conformance_test.cc ../http2/testing/connection_limits_test.cc ../http2/testing/flow_control_test.cc ../http2/testing/grpc_call_test.cc ../http2/http1_test.cc
+  ../http2/testing/shutdown_test.cc ../http2/testing/test_client.cc ../http2/testing/unfinished_requests_test.cc relayed_test_lane.cc ../gateway/gateway_test.cc ../gateway/json_socket_test.cc)
 conclave_test(lanes_test SOURCES ${tests} io_lanes_test.cc mailbox_test.cc relayed_call_test.cc DEPS conclave_gateway conclave_lanes)
 # The same code with the bugs that can be switched on.
 conclave_test(lanes_seeded_bugs_test
-  SOURCES ../http2/test_client.cc lanes_seeded_bugs_test.cc relayed_test_lane.cc
+  SOURCES ../http2/testing/test_client.cc lanes_seeded_bugs_test.cc relayed_test_lane.cc
   DEPS conclave_lanes_sim
   ONE_THREAD)

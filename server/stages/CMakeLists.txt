@@ -13,10 +13,10 @@ conclave_library(conclave_stages_testing
 
 conclave_test(conclave_stages_test
   SOURCES
-    apply_stage_test.cc testing/backlog_test.cc burst_test.cc testing/catch_up_test.cc chain_ring_test.cc chain_round_test.cc chain_wire_test.cc
-    disk_reads_test.cc testing/integrity_test.cc testing/log_watchdog_test.cc testing/lost_state_test.cc node_test.cc
-    read_lanes_test.cc recovery_test.cc testing/snapshot_cluster_test.cc unapplied_members_test.cc
-    testing/abstention_test.cc testing/payload_check_test.cc
+    apply_stage_test.cc testing/backlog_test.cc burst_test.cc testing/catch_up_test.cc chain_ring_test.cc chain_round_test.cc
+    chain_wire_test.cc disk_reads_test.cc testing/integrity_test.cc testing/log_watchdog_test.cc testing/lost_state_test.cc node_test.cc
+    read_lanes_test.cc recovery_test.cc testing/snapshot_cluster_test.cc unapplied_members_test.cc testing/abstention_test.cc
+    testing/payload_check_test.cc
   APART auto_compactor_test.cc
   APART lease_stage_test.cc
   APART testing/proposer_test.cc

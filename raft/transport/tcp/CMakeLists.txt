@@ -7,6 +7,5 @@ conclave_library(conclave_peer
 conclave_test(conclave_peer_test
   SOURCES call_table_test.cc frame_test.cc handshake_test.cc
   APART testing/peer_link_tls_test.cc testing/peer_network_calls_test.cc testing/peer_network_hostile_test.cc
-    testing/peer_network_members_test.cc peer_network_test.cc
-    testing/peer_network_congestion_test.cc testing/peer_test_members.cc
+    testing/peer_network_members_test.cc peer_network_test.cc testing/peer_network_congestion_test.cc testing/peer_test_members.cc
   DEPS conclave_peer ONE_THREAD)
