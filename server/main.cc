@@ -36,7 +36,6 @@
 #include "server/logging/log_output.h"
 #include "server/logging/log_rotation.h"
 #include "server/logging/log_session.h"
-#include "server/main_crash.h"
 #include "server/main_signals.h"
 #include "server/membership/startup/data_marks.h"
 #include "server/membership/startup/join.h"
@@ -44,12 +43,11 @@
 #include "server/membership/startup/recover_check.h"
 #include "server/membership/startup/socket_join_transport.h"
 #include "server/membership/startup/waiting_node.h"
+#include "server/offline_store.h"
 #include "server/security.h"
 #include "server/server.h"
 #include "server/server_options.h"
-#include "server/source_clock.h"
 #include "server/storage.h"
-#include "server/tls_vitals.h"
 
 extern char** environ;
 

@@ -1,4 +1,4 @@
-#include "server/main_crash.h"
+#include "server/main_signals.h"
 
 #include <dlfcn.h>
 #include <execinfo.h>

@@ -1,5 +1,5 @@
-// Turns SIGTERM and SIGINT into a clean stop of the server. A second signal ends the process at
-// once, as does a first one after Detach.
+// The signals of the server. SIGTERM and SIGINT cause a clean stop. A second signal ends the
+// process at once, as does a first one after Detach. Fatal signals are reported.
 #pragma once
 
 #include <memory>
@@ -29,5 +29,13 @@ class StopOnSignal {
 
   const std::shared_ptr<Shared> shared_;
 };
+
+// ---- main_crash.cc ----
+// Reports a crash of the server. The handler runs on the thread that crashed. Only the main thread
+// has a spare stack for it, so a stack overflow on another thread is not reported.
+
+// Makes a fatal signal, such as SIGSEGV or SIGABRT, write its name and a stack trace to standard
+// error and then to the log. The process still dies of the signal. Call it first in main.
+void ReportCrashes(const char* program);
 
 }  // namespace conclave::server

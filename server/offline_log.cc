@@ -1,4 +1,4 @@
-#include "server/offline_log.h"
+#include "server/offline_store.h"
 
 #include <future>
 #include <utility>

@@ -1,11 +1,10 @@
-#include "server/recovered_store.h"
+#include "server/offline_store.h"
 
 #include <algorithm>
 #include <utility>
 
 #include "kvstore/restored_revision.h"
 #include "raft/core/configuration.h"
-#include "server/offline_log.h"
 
 namespace conclave::server {
 

@@ -11,7 +11,9 @@
 #include "base/clock.h"
 #include "base/file_system.h"
 #include "base/net/transport_security.h"
+#include "kvstore/proto/diagnosis.pb.h"
 #include "server/config/config.h"
+#include "server/metrics/registry.h"
 #include "server/tls/expiry.h"
 #include "server/tls/handshake_lane.h"
 #include "server/tls/security.h"
@@ -50,5 +52,16 @@ class ServerSecurity {
   TlsSecurity peers_;
   std::vector<std::string> client_names_;
 };
+
+// ---- tls_vitals.cc ----
+// Reports a member's certificates, CAs and revocation lists for a diagnosis. It reads no files, so
+// the main event loop may call it.
+
+// Adds the fields `certificates`, `trust` and `expiring_clients`.
+void AddTlsVitals(const ExpiryMonitor& monitor, bool has_certs_dir,
+                  conclavepb::MemberVitals& vitals);
+
+// Adds the metrics of expiry and failed reloads. `monitor` must outlive the registry.
+void AddTlsMetricsOf(const ExpiryMonitor& monitor, MetricRegistry& registry);
 
 }  // namespace conclave::server

@@ -27,7 +27,6 @@
 #include "server/server_options.h"
 #include "server/stages/burst.h"
 #include "server/stages/etcd_errors.h"
-#include "server/tls_vitals.h"
 #include "server/zookeeper/service.h"
 
 namespace conclave::server {

@@ -1,4 +1,4 @@
-#include "server/source_clock.h"
+#include "server/offline_store.h"
 
 #include <chrono>
 #include <cstdint>

@@ -21,9 +21,7 @@
 #include "server/membership/startup/history_guard.h"
 #include "server/membership/startup/new_cluster.h"
 #include "server/membership/startup/stored_membership.h"
-#include "server/offline_log.h"
-#include "server/recovered_store.h"
-#include "server/source_clock.h"
+#include "server/offline_store.h"
 
 namespace conclave::server {
 

@@ -1,4 +1,4 @@
-#include "server/tls_vitals.h"
+#include "server/security.h"
 
 #include <ctime>
 

@@ -1,4 +1,4 @@
-#include "client/core/check_fence.h"
+#include "client/core/compound_calls.h"
 
 #include <fmt/format.h>
 

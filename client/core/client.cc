@@ -3,13 +3,11 @@
 
 #include <utility>
 
-#include "client/core/check_fence.h"
+#include "client/core/compound_calls.h"
 #include "client/core/key_calls.h"
 #include "client/core/lease.h"
 #include "client/core/patience.h"
-#include "client/core/put_with_ttl.h"
 #include "client/core/runtime.h"
-#include "client/core/update.h"
 
 namespace conclave {
 

@@ -1,4 +1,4 @@
-#include "client/core/put_with_ttl.h"
+#include "client/core/compound_calls.h"
 
 #include <chrono>
 #include <cstdint>

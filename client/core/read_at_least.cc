@@ -1,4 +1,4 @@
-#include "client/core/read_at_least.h"
+#include "client/core/compound_calls.h"
 
 #include <fmt/format.h>
 

@@ -1,4 +1,4 @@
-#include "client/core/update.h"
+#include "client/core/compound_calls.h"
 
 #include <fmt/format.h>
 

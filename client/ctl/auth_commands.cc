@@ -7,8 +7,8 @@
 
 #include "absl/strings/ascii.h"
 #include "client/ctl/command.h"
+#include "client/ctl/commands.h"
 #include "client/ctl/key_range.h"
-#include "client/ctl/reset_root.h"
 #include "client/ctl/terminal_text.h"
 
 namespace conclave::ctl {

@@ -1,4 +1,4 @@
-#include "client/ctl/cert_commands.h"
+#include "client/ctl/commands.h"
 
 #include <fmt/format.h>
 
@@ -9,7 +9,6 @@
 
 #include "client/credentials/issuer.h"
 #include "client/ctl/cert/certs_folder.h"
-#include "client/ctl/cert/rotate_command.h"
 #include "client/ctl/go_text.h"
 #include "client/ctl/terminal_text.h"
 

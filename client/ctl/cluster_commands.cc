@@ -7,7 +7,7 @@
 #include "client/ctl/command.h"
 #include "client/ctl/endpoint_choice.h"
 #include "client/ctl/go_text.h"
-#include "client/ctl/local_call.h"
+#include "client/ctl/member_calls.h"
 #include "client/ctl/terminal_text.h"
 
 namespace conclave::ctl {

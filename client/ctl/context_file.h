@@ -15,6 +15,8 @@
 #include <string_view>
 #include <vector>
 
+#include "client/ctl/options.h"
+
 namespace conclave::ctl {
 
 struct Context {
@@ -51,5 +53,17 @@ void SetCurrentContext(const std::string& name);
 
 // What to do about a name that is not there.
 std::string AdviceOnContexts(const ContextFile& file);
+
+// ---- use_context.cc ----
+// What a context gives to a command line: the settings that neither its flags nor its variables
+// have set. One thread.
+
+// Takes the context of --context or CONCLAVE_CONTEXT, else the current one; --context= means none.
+// The current one is left out if --endpoints names members that it does not have: its user and
+// files are for its own cluster. Throws Failure if there is no such context.
+void UseContext(const CLI::App& flags, GlobalOptions& options);
+
+// What the command prints, without the end of the line. Throws Failure.
+std::string PasswordFrom(const std::string& command);
 
 }  // namespace conclave::ctl

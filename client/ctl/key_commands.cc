@@ -1,11 +1,11 @@
 #include <cstdint>
 
 #include <CLI/CLI.hpp>
-#include "client/core/read_at_least.h"
+#include "client/core/compound_calls.h"
 #include "client/core/runtime.h"
 #include "client/ctl/command.h"
+#include "client/ctl/commands.h"
 #include "client/ctl/key_requests.h"
-#include "client/ctl/undelete_command.h"
 
 namespace conclave::ctl {
 namespace {

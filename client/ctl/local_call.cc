@@ -1,4 +1,4 @@
-#include "client/ctl/local_call.h"
+#include "client/ctl/member_calls.h"
 
 #include <utility>
 

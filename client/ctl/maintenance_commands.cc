@@ -10,7 +10,7 @@
 #include "client/ctl/endpoint_choice.h"
 #include "client/ctl/go_text.h"
 #include "client/ctl/help/help.h"
-#include "client/ctl/member_names.h"
+#include "client/ctl/member_calls.h"
 #include "client/ctl/snapshot_file.h"
 #include "client/ctl/terminal_text.h"
 

@@ -5,7 +5,7 @@
 #include "absl/strings/str_split.h"
 #include "client/ctl/command.h"
 #include "client/ctl/go_text.h"
-#include "client/ctl/member_names.h"
+#include "client/ctl/member_calls.h"
 
 namespace conclave::ctl {
 namespace {

@@ -1,4 +1,4 @@
-#include "client/ctl/member_names.h"
+#include "client/ctl/member_calls.h"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>

@@ -1,5 +1,5 @@
 // Which member a name or an ID on the command line means.
-#include "client/ctl/member_names.h"
+#include "client/ctl/member_calls.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "client/ctl/namespace_scope.h"
+#include "client/ctl/run_tool.h"
 
 #include <fmt/format.h>
 

@@ -14,11 +14,11 @@
 #include <stdexcept>
 #include <string_view>
 
+#include "client/ctl/context_file.h"
 #include "client/ctl/failure.h"
 #include "client/ctl/go_text.h"
 #include "client/ctl/help/typos.h"
 #include "client/ctl/terminal_text.h"
-#include "client/ctl/use_context.h"
 #include "client/transport/endpoint.h"
 #include "conclave/options.h"
 

@@ -44,7 +44,7 @@ struct GlobalOptions {
   std::string user, password, token;
   std::string context;           // by name (context_file.h)
   std::string password_command;  // the context's: prints the password of `user`
-  std::string key_namespace;     // the prefix of all keys (namespace_scope.h)
+  std::string key_namespace;     // the prefix of all keys (namespace_scope.cc)
   bool command_timeout_given = false;
   bool insecure_transport = true;
   bool insecure_skip_verify = false;

@@ -1,4 +1,4 @@
-#include "client/ctl/reset_root.h"
+#include "client/ctl/commands.h"
 
 #include <crypt.h>
 #include <fmt/format.h>

@@ -12,18 +12,12 @@
 #include <CLI/CLI.hpp>
 #include "base/version.h"
 #include "client/ctl/backup_flags.h"
-#include "client/ctl/cert_commands.h"
 #include "client/ctl/choose_command.h"
+#include "client/ctl/commands.h"
 #include "client/ctl/completion/complete.h"
-#include "client/ctl/config/dispatch.h"
+#include "client/ctl/context_file.h"
 #include "client/ctl/help/help.h"
-#include "client/ctl/manual.h"
-#include "client/ctl/namespace_scope.h"
-#include "client/ctl/roster/roster_commands.h"
-#include "client/ctl/sibling_program.h"
-#include "client/ctl/standard_error.h"
 #include "client/ctl/terminal_text.h"
-#include "client/ctl/use_context.h"
 
 namespace conclave::ctl {
 namespace {

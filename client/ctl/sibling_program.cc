@@ -1,4 +1,4 @@
-#include "client/ctl/sibling_program.h"
+#include "client/ctl/run_tool.h"
 
 #include <fcntl.h>
 #include <fmt/format.h>

@@ -6,7 +6,7 @@
 
 #include <CLI/CLI.hpp>
 #include "client/ctl/command.h"
-#include "client/ctl/sibling_program.h"
+#include "client/ctl/run_tool.h"
 
 namespace conclave::ctl {
 namespace {

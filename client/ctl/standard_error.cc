@@ -1,4 +1,4 @@
-#include "client/ctl/standard_error.h"
+#include "client/ctl/terminal_text.h"
 
 #include <poll.h>
 #include <unistd.h>

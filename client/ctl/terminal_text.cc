@@ -9,7 +9,6 @@
 
 #include "base/posix_progress_line.h"
 #include "client/ctl/go_text.h"
-#include "client/ctl/standard_error.h"
 
 namespace conclave::ctl {
 namespace {

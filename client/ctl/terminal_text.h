@@ -3,7 +3,6 @@
 #pragma once
 
 #include <fmt/format.h>
-
 #include <cstddef>
 #include <string>
 #include <string_view>
@@ -71,5 +70,16 @@ class LiveText {
   std::size_t shown_ = 0;  // lines that the next Show takes back
   std::vector<std::string> last_;
 };
+
+// ---- standard_error.cc ----
+// Writes to the standard error, which a supervisor shares with its service. That log may be full or
+// closed. Any thread.
+
+// Writes the text, and ignores errors.
+void WriteStandardError(std::string text);
+
+// Keeps later writes from blocking and from raising SIGPIPE. While one message waits for the
+// reader, further ones are dropped.
+void TolerateStalledLog();
 
 }  // namespace conclave::ctl

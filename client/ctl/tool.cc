@@ -8,7 +8,6 @@
 #include "client/core/rate_limit_wait.h"
 #include "client/core/runtime.h"
 #include "client/ctl/errors/error_text.h"
-#include "client/ctl/standard_error.h"
 #include "client/ctl/terminal_text.h"
 
 namespace conclave::ctl {

@@ -7,10 +7,9 @@
 #include <iterator>
 
 #include "client/ctl/command.h"
-#include "client/ctl/doctor/commands.h"
+#include "client/ctl/commands.h"
 #include "client/ctl/go_text.h"
 #include "client/ctl/guard/signals.h"
-#include "client/ctl/status/status_command.h"
 #include "client/ctl/terminal_text.h"
 #include "client/ctl/top/cluster_view.h"
 #include "client/ctl/top/members.h"

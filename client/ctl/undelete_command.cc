@@ -1,4 +1,4 @@
-#include "client/ctl/undelete_command.h"
+#include "client/ctl/commands.h"
 
 #include <fmt/format.h>
 

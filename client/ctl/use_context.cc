@@ -1,4 +1,4 @@
-#include "client/ctl/use_context.h"
+#include "client/ctl/context_file.h"
 
 #include <fmt/format.h>
 #include <sys/wait.h>
@@ -10,7 +10,6 @@
 #include <cstdlib>
 
 #include <CLI/CLI.hpp>
-#include "client/ctl/context_file.h"
 #include "client/ctl/failure.h"
 #include "client/ctl/go_text.h"
 #include "client/ctl/terminal_text.h"

@@ -1,5 +1,5 @@
 // What counts if flags, variables and a context say something; and where passwords come from.
-#include "client/ctl/use_context.h"
+#include "client/ctl/context_file.h"
 
 #include <gtest/gtest.h>
 

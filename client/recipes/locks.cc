@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "client/core/check_fence.h"
+#include "client/core/compound_calls.h"
 #include "client/core/key_calls.h"
 #include "client/core/outcome.h"
 #include "client/core/patience.h"

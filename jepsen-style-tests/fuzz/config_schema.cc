@@ -4,7 +4,6 @@
 
 #include "base/check.h"
 #include "client/documents/schema/schema.h"
-#include "client/documents/schema/warnings.h"
 #include "client/documents/text/document.h"
 #include "jepsen-style-tests/fuzz/target.h"
 

@@ -9,6 +9,8 @@
 #include <cstdint>
 #include <string_view>
 
+#include "leveldb/db.h"
+
 namespace conclave::kv {
 
 // A merge of some 40 MiB takes 0.3 s of a core.
@@ -35,5 +37,14 @@ uint64_t CompactionPace(int64_t level0_tables);
 // in whole MiB: level 0 is due with 4 tables, level 1 with 10 MiB, each next one with ten times as
 // many (LevelDB, doc/impl.md).
 bool IsSizeCompactionDue(std::string_view stats);
+
+// ---- merge_space.cc ----
+// The disk space that LevelDB's compactions need. Each writes all its new tables before it removes
+// an old one, and no flush runs while it waits for space.
+
+// Returns the free space with which the tables of `db` can be merged down to the last level. Does
+// not wait for the disk. If `file_bytes`, the size of all its files, is given, the result excludes
+// the space that a running merge has already taken.
+uint64_t SpaceForMerges(leveldb::DB& db, uint64_t file_bytes = 0);
 
 }  // namespace conclave::kv

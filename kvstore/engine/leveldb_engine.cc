@@ -16,7 +16,6 @@
 #include "kvstore/engine/leveldb_compaction.h"
 #include "kvstore/engine/leveldb_env.h"
 #include "kvstore/engine/leveldb_reader.h"
-#include "kvstore/engine/merge_space.h"
 #include "kvstore/engine/merged_iterator.h"
 #include "kvstore/engine/scrubber.h"
 #include "kvstore/engine/separated_reader.h"

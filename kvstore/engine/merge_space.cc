@@ -1,4 +1,4 @@
-#include "kvstore/engine/merge_space.h"
+#include "kvstore/engine/leveldb_compaction.h"
 
 #include <algorithm>
 #include <sstream>

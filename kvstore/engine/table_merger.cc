@@ -4,7 +4,7 @@
 #include <memory>
 #include <utility>
 
-#include "kvstore/engine/merge_space.h"
+#include "kvstore/engine/leveldb_compaction.h"
 #include "leveldb/write_batch.h"
 
 namespace conclave::kv {

@@ -4,11 +4,8 @@
 #include <utility>
 
 #include "server/api/configuration/rollout_supervisor.h"
-#include "server/api/kv/usage_service.h"
-#include "server/api/kv/znode_service.h"
-#include "server/api/maintenance/backup_service.h"
-#include "server/api/maintenance/revision_service.h"
-#include "server/api/maintenance/roster_service.h"
+#include "server/api/kv/services.h"
+#include "server/api/maintenance/services.h"
 #include "server/limits/rate_limits.h"
 #include "server/zookeeper/service.h"
 

@@ -19,7 +19,6 @@
 #include "kvstore/proto/rpc.pb.h"
 #include "server/audit/audit_record.h"
 #include "server/audit/audit_requests.h"
-#include "server/audit/hide_secrets.h"
 
 namespace conclave::server {
 namespace {

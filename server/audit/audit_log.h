@@ -19,7 +19,7 @@
 #include "base/time.h"
 #include "google/protobuf/message.h"
 #include "server/audit/audit_output.h"
-#include "server/audit/audit_result.h"
+#include "server/audit/audit_requests.h"
 #include "server/limits/call_source.h"
 
 namespace conclave::server {

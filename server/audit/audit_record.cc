@@ -10,7 +10,6 @@
 #include "base/text.h"
 #include "base/utf8.h"
 #include "fmt/chrono.h"
-#include "server/audit/hide_secrets.h"
 #include "server/limits/printable.h"
 #include "server/metrics/grpc_metrics.h"
 

@@ -15,7 +15,6 @@
 #include "kvstore/proto/revision.pb.h"
 #include "kvstore/proto/rollout.pb.h"
 #include "kvstore/proto/rpc.pb.h"
-#include "server/audit/audit_transaction.h"
 
 namespace conclave::server {
 namespace {

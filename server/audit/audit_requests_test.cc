@@ -17,7 +17,6 @@
 #include "kvstore/proto/rpc.pb.h"
 #include "nlohmann/json.hpp"
 #include "server/audit/audit_log.h"
-#include "server/audit/audit_transaction.h"
 
 namespace conclave::server {
 namespace {

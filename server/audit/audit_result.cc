@@ -1,4 +1,4 @@
-#include "server/audit/audit_result.h"
+#include "server/audit/audit_requests.h"
 
 #include "kvstore/proto/config_check.pb.h"
 #include "kvstore/proto/election.pb.h"

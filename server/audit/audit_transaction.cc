@@ -1,4 +1,4 @@
-#include "server/audit/audit_transaction.h"
+#include "server/audit/audit_requests.h"
 
 #include <algorithm>
 #include <cstdint>

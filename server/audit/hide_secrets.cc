@@ -1,4 +1,4 @@
-#include "server/audit/hide_secrets.h"
+#include "server/audit/audit_record.h"
 
 #include <algorithm>
 #include <set>

@@ -1,4 +1,4 @@
-#include "server/config/check_auth.h"
+#include "server/config/validate.h"
 
 #include <algorithm>
 

@@ -9,7 +9,6 @@
 #include "base/text.h"
 #include "base/version.h"
 #include "fmt/format.h"
-#include "server/config/check_auth.h"
 #include "server/config/check_tls.h"
 #include "server/config/config_file.h"
 #include "server/config/flags.h"

@@ -124,7 +124,7 @@ struct ServerConfig {
   std::string audit_log;              // ours; a path, journal or stderr; empty: none
   bool audit_log_values = false;      // ours; with the values of keys
 
-  // ---- ZooKeeper's clients, none of it in etcd (zookeeper_flags.h). ----
+  // ---- ZooKeeper's clients, none of it in etcd (zookeeper_flags.cc). ----
   std::vector<Url> listen_zookeeper_urls;
   Duration zookeeper_min_session_timeout = Seconds(2);
   Duration zookeeper_max_session_timeout = Seconds(60);

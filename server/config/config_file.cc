@@ -13,7 +13,6 @@
 #include "server/config/config_text.h"
 #include "server/config/flags.h"
 #include "server/config/load_yaml.h"
-#include "server/config/yaml_keys.h"
 
 namespace conclave::server {
 namespace {

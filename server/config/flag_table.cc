@@ -5,9 +5,6 @@
 #include "server/config/feature_gates.h"
 #include "server/config/flags.h"
 #include "server/config/join_flags.h"
-#include "server/config/retired_flags.h"
-#include "server/config/security_flags.h"
-#include "server/config/zookeeper_flags.h"
 
 namespace conclave::server {
 namespace {

@@ -138,4 +138,25 @@ std::string FlagText(const Flag& flag, const ServerConfig& config);
 absl::StatusOr<std::vector<ClusterMember>> ParseInitialCluster(std::string_view text);
 std::string FormatInitialCluster(const std::vector<ClusterMember>& members);
 
+// ---- retired_flags.cc ----
+// The flags that etcd 3.7 does not have any more (see etcd-v3-behaviour.md
+// section 14.3): units and manifests of older versions still give them. Used by flag_table.cc only.
+
+std::span<const Flag> RetiredFlags();
+
+// ---- security_flags.cc ----
+// The flags that are about who may connect and what they may do: TLS, limits,
+// audit, passwords and tokens. Used by flag_table.cc only.
+
+std::span<const Flag> SecurityFlags();
+
+// ---- zookeeper_flags.cc ----
+// The flags for ZooKeeper's clients: their part of the table, and their checks.
+// Pure functions, used at start-up.
+
+std::span<const Flag> ZooKeeperFlags();
+
+// Returns InvalidArgument, naming the flag, if the values do not fit together.
+absl::Status CheckZooKeeperFlags(const ServerConfig& config);
+
 }  // namespace conclave::server

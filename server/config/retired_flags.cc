@@ -1,4 +1,4 @@
-#include "server/config/retired_flags.h"
+#include "server/config/flags.h"
 
 #include <string_view>
 

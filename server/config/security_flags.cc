@@ -1,4 +1,4 @@
-#include "server/config/security_flags.h"
+#include "server/config/flags.h"
 
 namespace conclave::server {
 namespace {

@@ -13,7 +13,6 @@
 #include "fmt/ranges.h"
 #include "server/config/duration.h"
 #include "server/config/flags.h"
-#include "server/config/zookeeper_flags.h"
 
 namespace conclave::server {
 namespace {

@@ -33,4 +33,12 @@ absl::StatusOr<AutoCompaction> AutoCompactionOf(const ServerConfig& config);
 // What the store may come to keep, with 0 for etcd's 2 GiB; negative: as much as there is room for.
 int64_t QuotaBytesOf(const ServerConfig& config);
 
+// ---- check_auth.cc ----
+// The rules of the flags about passwords, tokens and the audit log, as far as they can be told
+// without looking at a file (etcd-v3-security.md section 5). Start-up only.
+
+// Puts the default in the place of a value that etcd accepts and does not use, and warns of it as
+// etcd does; also of flags that come to nothing.
+void CheckAuth(ServerConfig& config, std::vector<std::string>& warnings);
+
 }  // namespace conclave::server

@@ -1,4 +1,4 @@
-#include "server/config/yaml_keys.h"
+#include "server/config/config_file.h"
 
 #include <cctype>
 

@@ -11,8 +11,7 @@
 #include "absl/strings/str_split.h"
 #include "fmt/format.h"
 #include "server/console/console_files.h"
-#include "server/gateway/gateway_errors.h"
-#include "server/gateway/gateway_methods.h"
+#include "server/gateway/gateway.h"
 #include "server/http2/http_response_writer.h"
 #include "server/http2/http_router.h"
 

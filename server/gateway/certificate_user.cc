@@ -1,4 +1,4 @@
-#include "server/gateway/certificate_user.h"
+#include "server/gateway/gateway.h"
 
 #include <algorithm>
 #include <atomic>

@@ -9,8 +9,6 @@
 #include "absl/status/statusor.h"
 #include "fmt/format.h"
 #include "server/gateway/gateway_call.h"
-#include "server/gateway/gateway_errors.h"
-#include "server/gateway/gateway_methods.h"
 #include "server/gateway/json_socket.h"
 #include "server/http2/grpc_text.h"
 #include "server/http2/http_response_writer.h"

@@ -5,8 +5,7 @@
 
 #include "base/check.h"
 #include "fmt/format.h"
-#include "server/gateway/certificate_user.h"
-#include "server/gateway/gateway_errors.h"
+#include "server/gateway/gateway.h"
 #include "server/gateway/json_messages.h"
 #include "server/http2/message_decoder.h"
 

@@ -14,7 +14,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "base/executor.h"
-#include "server/gateway/gateway_methods.h"
+#include "server/gateway/gateway.h"
 #include "server/gateway/json_pieces.h"
 #include "server/http2/http_response_writer.h"
 #include "server/http2/server_context.h"

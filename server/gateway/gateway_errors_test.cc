@@ -1,4 +1,4 @@
-#include "server/gateway/gateway_errors.h"
+#include "server/gateway/gateway.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

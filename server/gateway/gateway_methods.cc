@@ -1,4 +1,4 @@
-#include "server/gateway/gateway_methods.h"
+#include "server/gateway/gateway.h"
 
 #include <utility>
 

@@ -9,7 +9,6 @@
 #include "kvstore/proto/lock.pb.h"
 #include "kvstore/proto/rpc.pb.h"
 #include "nlohmann/json.hpp"
-#include "server/gateway/gateway_methods.h"
 #include "server/http2/testing/server_test_fixture.h"
 
 namespace conclave::server {

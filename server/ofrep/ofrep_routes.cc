@@ -16,7 +16,7 @@
 #include "fmt/format.h"
 #include "kvstore/errors.h"
 #include "kvstore/proto/flag_evaluation.pb.h"
-#include "server/gateway/certificate_user.h"
+#include "server/gateway/gateway.h"
 #include "server/gateway/json_messages.h"
 #include "server/http2/http_response_writer.h"
 #include "server/http2/server_context.h"

@@ -15,7 +15,7 @@
 #include "server/metrics/server_metrics.h"
 #include "server/metrics/tls_metrics.h"
 #include "server/metrics/waiting_metrics.h"
-#include "server/zookeeper/metrics.h"
+#include "server/zookeeper/port.h"
 
 namespace conclave::server {
 namespace {

@@ -1,4 +1,4 @@
-#include "server/zookeeper/connection_lines.h"
+#include "server/zookeeper/words.h"
 
 #include <algorithm>
 #include <iterator>

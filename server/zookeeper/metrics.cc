@@ -1,4 +1,4 @@
-#include "server/zookeeper/metrics.h"
+#include "server/zookeeper/port.h"
 
 #include <memory>
 #include <string>

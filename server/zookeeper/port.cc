@@ -11,8 +11,6 @@
 #include "server/config/check_tls.h"
 #include "server/http2/listen_urls.h"
 #include "server/logging/log.h"
-#include "server/zookeeper/metrics.h"
-#include "server/zookeeper/sasl_setup.h"
 #include "server/zookeeper/service.h"
 #include "server/zookeeper/words.h"
 

@@ -2,8 +2,10 @@
 // member's service. On the main event loop.
 #pragma once
 
+#include <functional>
 #include <memory>
 
+#include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "base/file_system.h"
 #include "raft/transport/peer_calls.h"
@@ -12,6 +14,7 @@
 #include "server/metrics/registry.h"
 #include "server/zookeeper/options.h"
 #include "server/zookeeper/socket_session.h"
+#include "server/zookeeper/stats.h"
 
 namespace conclave::server::zookeeper {
 
@@ -47,5 +50,20 @@ class Port {
   const SocketContext sockets_;
   Http2Server server_;
 };
+
+// ---- sasl_setup.cc ----
+// Turns the JAAS file and the Kerberos flags into options.
+// Used at startup, when it may still block.
+
+// Sets `sasl_users` and `kerberos`, and warns of settings that have less effect than in ZooKeeper.
+// InvalidArgument names the flag or the file.
+absl::Status SetUpSasl(const ServerConfig& config, FileSystem& files, Options& options);
+
+// ---- metrics.cc ----
+// The metrics of the ZooKeeper listener. A member without the listener has none of them.
+// Used on the executor of the registry.
+
+// Calls `read` at each scrape.
+void AddMetrics(MetricRegistry& registry, std::function<Reading()> read);
 
 }  // namespace conclave::server::zookeeper

@@ -10,7 +10,6 @@
 #include "kvstore/mvcc/range_view.h"
 #include "kvstore/tree/layout.h"
 #include "server/metrics/process_metrics.h"
-#include "server/zookeeper/connection_lines.h"
 #include "server/zookeeper/credentials.h"
 #include "server/zookeeper/session_walk.h"
 

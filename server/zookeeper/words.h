@@ -31,4 +31,13 @@ struct WordContext {
 WordAnswer AnswerFourLetterWord(const WordContext& context, std::string_view word,
                                 const CallPeer& caller);
 
+// ---- connection_lines.cc ----
+// Lists this member's connections in the forms of the four-letter commands.
+// On the main event loop, a few hundred lines at a time.
+
+enum class ConnectionForm : uint8_t { kStat, kCons, kDump };
+
+// Returns a section with one line for each connection. `service` must outlive it.
+AnswerSection ConnectionLines(const Service* service, ConnectionForm form);
+
 }  // namespace conclave::server::zookeeper

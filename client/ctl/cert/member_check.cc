@@ -7,7 +7,7 @@
 #include <thread>
 #include <utility>
 
-#include "client/ctl/local_call.h"
+#include "client/ctl/member_calls.h"
 #include "client/proto/diagnosis.pb.h"
 
 namespace conclave::ctl {

@@ -1,6 +1,6 @@
 // The subfolder "rotation" holds the new CAs, and the files "N.started" and "N.done" for each step.
 // Steps are idempotent, so the next run repeats one that was interrupted.
-#include "client/ctl/cert/rotate_command.h"
+#include "client/ctl/commands.h"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>

@@ -13,8 +13,8 @@
 #include "client/ctl/completion/look_up.h"
 #include "client/ctl/completion/shell_line.h"
 #include "client/ctl/completion/suggest.h"
+#include "client/ctl/context_file.h"
 #include "client/ctl/terminal_text.h"
-#include "client/ctl/use_context.h"
 
 namespace conclave::ctl {
 namespace {

@@ -9,10 +9,10 @@
 #include <utility>
 
 #include <CLI/CLI.hpp>
-#include "client/ctl/config/batches.h"
 #include "client/ctl/config/changing_command.h"
 #include "client/ctl/config/commands.h"
 #include "client/ctl/config/folder_decision.h"
+#include "client/ctl/config/folder_plan.h"
 #include "client/ctl/config/schema_file.h"
 #include "client/ctl/config/stored.h"
 #include "client/ctl/terminal_text.h"

@@ -1,4 +1,4 @@
-#include "client/ctl/config/dispatch.h"
+#include "client/ctl/run_tool.h"
 
 #include <fmt/format.h>
 

@@ -1,4 +1,4 @@
-#include "client/ctl/config/folder.h"
+#include "client/ctl/config/folder_plan.h"
 
 #include <fmt/format.h>
 

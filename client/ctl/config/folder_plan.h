@@ -5,15 +5,34 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
-#include "client/ctl/config/folder.h"
 #include "client/documents/schema/secrets.h"
 #include "client/documents/store/reading.h"
 #include "conclave/client.h"
 #include "conclave/config_store.h"
 
 namespace conclave::ctl {
+
+// ---- folder.cc ----
+// Finds the files of a folder that `config apply` considers: no hidden files, editor backups or
+// project documentation. It follows symbolic links. Throws Failure.
+
+struct FolderFiles {
+  // Both are indexed by the path within the folder.
+  std::map<std::string, std::string> paths = {};    // from which each file can be read
+  std::map<std::string, std::string> skipped = {};  // the reason
+};
+
+// Lists the folder and its subfolders. Fails if any part cannot be read, because a missing file
+// would be pruned.
+FolderFiles ListFolder(const std::string& folder);
+
+// Returns why a file or folder with this name is skipped, or an empty string.
+std::string_view ReasonToSkip(std::string_view name);
+
+// ---- folder_plan.cc ----
 
 class FolderPlan {
  public:
@@ -56,5 +75,14 @@ class FolderPlan {
   std::map<std::string, config::Reading> stored_;
   std::vector<std::string> unused_schemas_;  // paths
 };
+
+// ---- batches.cc ----
+// Splits an update that is too large for one transaction, for `config apply --split`. Pure
+// functions, any thread.
+
+// Returns updates that each fit into a transaction, in the order of their names. A configuration
+// stays together with its layers, format and schema. `stored` has the state of every configuration.
+std::vector<ConfigUpdate> SplitUpdate(const ConfigUpdate& update,
+                                      const std::map<std::string, config::Reading>& stored);
 
 }  // namespace conclave::ctl

@@ -18,7 +18,6 @@
 #include "client/documents/schema/keywords.h"
 #include "client/documents/schema/schema.h"
 #include "client/documents/schema/uri.h"
-#include "client/documents/schema/warnings.h"
 #include "client/documents/text/document.h"
 #include "client/documents/text/fault.h"
 #include "client/documents/text/format.h"

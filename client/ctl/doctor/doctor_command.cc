@@ -4,12 +4,12 @@
 #include <string>
 
 #include <CLI/CLI.hpp>
-#include "client/ctl/doctor/commands.h"
+#include "client/ctl/commands.h"
 #include "client/ctl/doctor/local_checks.h"
 #include "client/ctl/doctor/observe.h"
 #include "client/ctl/doctor/report.h"
 #include "client/ctl/go_text.h"
-#include "client/ctl/sibling_program.h"
+#include "client/ctl/run_tool.h"
 #include "client/ctl/top/members.h"
 
 namespace conclave::ctl {

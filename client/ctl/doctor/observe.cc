@@ -10,7 +10,7 @@
 #include "client/core/outcome.h"
 #include "client/core/runtime.h"
 #include "client/ctl/errors/server_probe.h"
-#include "client/ctl/local_call.h"
+#include "client/ctl/member_calls.h"
 
 namespace conclave::ctl::doctor {
 namespace {

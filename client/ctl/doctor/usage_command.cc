@@ -9,9 +9,9 @@
 #include <vector>
 
 #include "absl/strings/escaping.h"
-#include "client/ctl/doctor/commands.h"
+#include "client/ctl/commands.h"
 #include "client/ctl/go_text.h"
-#include "client/ctl/local_call.h"
+#include "client/ctl/member_calls.h"
 #include "client/ctl/terminal_text.h"
 #include "client/proto/usage.pb.h"
 

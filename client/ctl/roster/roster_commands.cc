@@ -1,4 +1,4 @@
-#include "client/ctl/roster/roster_commands.h"
+#include "client/ctl/commands.h"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -12,7 +12,7 @@
 #include <utility>
 
 #include "client/ctl/go_text.h"
-#include "client/ctl/local_call.h"
+#include "client/ctl/member_calls.h"
 #include "client/ctl/raise_revision.h"
 #include "client/ctl/roster/removal_plan.h"
 #include "client/ctl/terminal_text.h"

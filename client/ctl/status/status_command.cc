@@ -1,4 +1,4 @@
-#include "client/ctl/status/status_command.h"
+#include "client/ctl/commands.h"
 
 #include <fmt/format.h>
 

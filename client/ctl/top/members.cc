@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "client/ctl/errors/error_text.h"
-#include "client/ctl/local_call.h"
+#include "client/ctl/member_calls.h"
 #include "client/proto/roster.pb.h"
 
 namespace conclave::ctl {

@@ -7,7 +7,6 @@
 
 #include "client/documents/schema/keywords.h"
 #include "client/documents/schema/schema.h"
-#include "client/documents/schema/warnings.h"
 
 namespace conclave::config {
 namespace {

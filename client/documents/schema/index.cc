@@ -3,7 +3,6 @@
 #include <charconv>
 #include <utility>
 
-#include "client/documents/schema/metaschema.h"
 #include "client/documents/schema/uri.h"
 #include "client/documents/text/fault.h"
 #include "fmt/format.h"

@@ -1,4 +1,4 @@
-#include "client/documents/schema/metaschema.h"
+#include "client/documents/schema/index.h"
 
 #include <functional>
 #include <map>

@@ -8,7 +8,7 @@
 #include <random>
 #include <string>
 
-#include "client/documents/schema/warnings.h"
+#include "client/documents/schema/schema.h"
 #include "client/documents/text/document.h"
 #include "fmt/format.h"
 

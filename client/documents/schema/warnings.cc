@@ -1,4 +1,4 @@
-#include "client/documents/schema/warnings.h"
+#include "client/documents/schema/schema.h"
 
 #include <cstddef>
 #include <deque>

@@ -94,4 +94,13 @@ absl::StatusOr<std::string> TextOfFile(std::string_view bytes, std::string_view 
 // Returns the key that a token of a JSON pointer stands for (RFC 6901).
 std::string KeyOfToken(std::string_view token);
 
+// How a layer changes a configuration: it is a JSON merge patch (RFC 7396). Pure function, any
+// thread.
+
+// Members of the patch replace those of the target, objects member by member; null removes one. A
+// patch that is no object takes the target's place.
+inline void MergePatch(nlohmann::json* target, const nlohmann::json& patch) {
+  target->merge_patch(patch);
+}
+
 }  // namespace conclave::config

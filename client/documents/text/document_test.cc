@@ -7,7 +7,6 @@
 #include <string>
 
 #include "base/text.h"
-#include "client/documents/text/merge.h"
 
 namespace conclave::config {
 namespace {

@@ -1,4 +1,4 @@
-#include "client/documents/text/json_fault.h"
+#include "client/documents/text/json_reader.h"
 
 #include <algorithm>
 #include <array>

@@ -8,7 +8,6 @@
 #include <vector>
 
 #include "client/documents/text/fault.h"
-#include "client/documents/text/json_fault.h"
 #include "fmt/format.h"
 
 namespace conclave::config {

@@ -6,6 +6,7 @@
 #include <string>
 #include <string_view>
 
+#include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "client/documents/text/document.h"
 
@@ -23,5 +24,22 @@ absl::StatusOr<std::string> WithoutJsonComments(std::string_view text);
 
 // Returns the offset after the double-quoted string that begins at `at`, or the text's size.
 std::size_t EndOfJsonString(std::string_view text, std::size_t at);
+
+// ---- json_fault.cc ----
+// Says in plain words why a text is not JSON, from where the parser stood when it failed. Pure
+// function, any thread.
+
+// What a reader of JSON had understood when it met something wrong.
+struct JsonProgress {
+  enum class Last { kNothing, kOpened, kKey, kValue };
+
+  Last last = Last::kNothing;
+  std::size_t end = 0;   // of that
+  char within = '\0';    // '{' or '[', the innermost that is open; NUL if there is none
+  std::size_t open = 0;  // where that one is
+};
+
+// `stopped` is the character that could not be read on.
+absl::Status JsonFault(std::string_view text, const JsonProgress& progress, std::size_t stopped);
 
 }  // namespace conclave::config

@@ -4,7 +4,7 @@
 
 #include "jepsen-style-tests/tools/links/etcd_calls.h"
 #include "kvstore/tree/jute.h"
-#include "server/gateway/gateway_methods.h"
+#include "server/gateway/gateway.h"
 #include "server/gateway/json_messages.h"
 
 namespace conclave::links {

@@ -1,4 +1,4 @@
-#include "server/api/configuration/configuration_editing.h"
+#include "server/api/configuration/configuration_methods.h"
 
 #include <cstddef>
 #include <string>

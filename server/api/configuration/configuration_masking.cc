@@ -1,4 +1,4 @@
-#include "server/api/configuration/configuration_masking.h"
+#include "server/api/configuration/configuration_methods.h"
 
 #include <cstddef>
 #include <map>
@@ -12,7 +12,6 @@
 #include "client/documents/store/background.h"
 #include "client/documents/text/document.h"
 #include "fmt/format.h"
-#include "server/api/configuration/configuration_messages.h"
 
 namespace conclave::server {
 

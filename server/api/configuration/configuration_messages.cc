@@ -1,4 +1,4 @@
-#include "server/api/configuration/configuration_messages.h"
+#include "server/api/configuration/configuration_methods.h"
 
 #include <chrono>
 #include <cstddef>

@@ -28,10 +28,7 @@
 #include "kvstore/restored_revision.h"
 #include "server/api/common/service.h"
 #include "server/api/configuration/configuration_backend.h"
-#include "server/api/configuration/configuration_editing.h"
-#include "server/api/configuration/configuration_masking.h"
-#include "server/api/configuration/configuration_messages.h"
-#include "server/api/configuration/flag_listing.h"
+#include "server/api/configuration/configuration_methods.h"
 #include "server/api/configuration/rollout_backend.h"
 #include "server/api/configuration/rollout_handover.h"
 

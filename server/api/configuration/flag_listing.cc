@@ -1,4 +1,4 @@
-#include "server/api/configuration/flag_listing.h"
+#include "server/api/configuration/configuration_methods.h"
 
 #include <cstddef>
 #include <cstdint>

@@ -1,4 +1,4 @@
-#include "server/api/configuration/rollout_run.h"
+#include "server/api/configuration/rollout_supervisor.h"
 
 #include <algorithm>
 #include <chrono>

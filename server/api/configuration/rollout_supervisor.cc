@@ -12,7 +12,6 @@
 #include "kvstore/engine/cached_only.h"
 #include "server/api/configuration/rollout_backend.h"
 #include "server/api/configuration/rollout_handover.h"
-#include "server/api/configuration/rollout_run.h"
 #include "server/api/configuration/rollout_watch.h"
 
 namespace conclave::server {

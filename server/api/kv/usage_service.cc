@@ -1,4 +1,4 @@
-#include "server/api/kv/usage_service.h"
+#include "server/api/kv/services.h"
 
 #include <memory>
 #include <string>

@@ -1,4 +1,4 @@
-#include "server/api/kv/znode_service.h"
+#include "server/api/kv/services.h"
 
 #include <cstddef>
 #include <cstdint>

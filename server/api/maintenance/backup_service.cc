@@ -1,4 +1,4 @@
-#include "server/api/maintenance/backup_service.h"
+#include "server/api/maintenance/services.h"
 
 #include <string>
 #include <string_view>

@@ -1,4 +1,4 @@
-#include "server/api/maintenance/http_query.h"
+#include "server/api/maintenance/http_routes.h"
 
 #include <algorithm>
 

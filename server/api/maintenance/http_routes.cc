@@ -9,7 +9,6 @@
 #include <nlohmann/json.hpp>
 
 #include "base/text.h"
-#include "server/api/maintenance/http_query.h"
 
 namespace conclave::server {
 

@@ -3,6 +3,9 @@
 #pragma once
 
 #include <functional>
+#include <string>
+#include <string_view>
+#include <utility>
 #include <vector>
 
 #include "server/api/common/service.h"
@@ -15,5 +18,12 @@ using HealthObserver = std::function<void(bool healthy)>;
 
 // The routes, for ServerContext. What `context` points to must outlive them.
 std::vector<HttpRoute> HealthAndVersionRoutes(const ApiContext& context, HealthObserver observer);
+
+// ---- http_query.cc ----
+// The query of a plain HTTP request, taken apart for the routes of this folder. A pure function,
+// any lane.
+
+// "a=1&b" is {a, 1} and {b, ""}. Nothing is unescaped: no name or value of etcd needs it.
+std::vector<std::pair<std::string, std::string>> ParseQuery(std::string_view query);
 
 }  // namespace conclave::server

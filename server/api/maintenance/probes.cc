@@ -10,8 +10,7 @@
 #include "base/text.h"
 #include "fmt/format.h"
 #include "kvstore/errors.h"
-#include "server/api/maintenance/http_query.h"
-#include "server/api/maintenance/voter_links.h"
+#include "server/api/maintenance/http_routes.h"
 #include "server/membership/leader/autopilot.h"
 
 namespace conclave::server {

@@ -9,7 +9,6 @@
 
 #include "fmt/format.h"
 #include "kvstore/proto/diagnosis.pb.h"
-#include "server/api/maintenance/voter_links.h"
 #include "server/api/test_api.h"
 
 namespace conclave::server {

@@ -1,4 +1,4 @@
-#include "server/api/maintenance/revision_service.h"
+#include "server/api/maintenance/services.h"
 
 #include <string_view>
 

@@ -1,4 +1,4 @@
-#include "server/api/maintenance/roster_service.h"
+#include "server/api/maintenance/services.h"
 
 #include "fmt/format.h"
 #include "kvstore/proto/roster.pb.h"

@@ -1,4 +1,4 @@
-#include "server/api/maintenance/voter_links.h"
+#include "server/api/maintenance/probes.h"
 
 #include <algorithm>
 #include <cstdint>

@@ -13,8 +13,8 @@
 
 #include <CLI/CLI.hpp>
 #include "base/net/descriptors.h"
-#include "client/ctl/namespace_scope.h"
-#include "client/ctl/use_context.h"
+#include "client/ctl/context_file.h"
+#include "client/ctl/run_tool.h"
 #include "client/transport/grpc_tls.h"
 #include "server/backup/agent/catalog.h"
 #include "server/backup/agent/commands.h"

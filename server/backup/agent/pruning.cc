@@ -1,4 +1,4 @@
-#include "server/backup/agent/pruning.h"
+#include "server/backup/agent/snapshotter.h"
 
 #include <fmt/format.h>
 

@@ -1,4 +1,4 @@
-#include "server/backup/agent/s3_signature.h"
+#include "server/backup/agent/s3_store.h"
 
 #include <fmt/format.h>
 #include <openssl/hmac.h>

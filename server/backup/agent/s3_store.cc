@@ -13,7 +13,6 @@
 #include "absl/time/clock.h"
 #include "base/text.h"
 #include "server/backup/agent/s3_credentials.h"
-#include "server/backup/agent/s3_signature.h"
 
 namespace conclave::backup {
 namespace {

@@ -9,7 +9,6 @@
 #include <vector>
 
 #include "base/text.h"
-#include "server/backup/agent/pruning.h"
 #include "server/backup/agent/segment_reader.h"
 #include "server/backup/agent/verify.h"
 #include "server/backup/restore/snapshot_image.h"

@@ -28,7 +28,7 @@
 #include "server/bootstrap/data_dir.h"
 #include "server/logging/log.h"
 #include "server/membership/startup/data_marks.h"
-#include "server/source_clock.h"
+#include "server/offline_store.h"
 
 namespace conclave::server {
 namespace {

@@ -12,7 +12,7 @@
 #include "raft/wal/wal.h"
 #include "server/backup/restore/snapshot_input.h"
 #include "server/bootstrap/data_dir.h"
-#include "server/offline_log.h"
+#include "server/offline_store.h"
 #include "server/storage.h"
 
 namespace conclave::server {

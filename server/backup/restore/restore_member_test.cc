@@ -20,8 +20,7 @@
 #include "raft/core/configuration.h"
 #include "server/config/command_line.h"
 #include "server/config/join_flags.h"
-#include "server/offline_log.h"
-#include "server/recovered_store.h"
+#include "server/offline_store.h"
 #include "server/storage.h"
 
 namespace conclave::server {

@@ -18,9 +18,7 @@
 #include "raft/wal/log_scan.h"
 #include "server/backup/restore/salvaged_snapshot.h"
 #include "server/bootstrap/identity.h"
-#include "server/offline_log.h"
-#include "server/recovered_store.h"
-#include "server/source_clock.h"
+#include "server/offline_store.h"
 #include "server/storage.h"
 
 namespace conclave::server {
