@@ -1,5 +1,5 @@
 # Example programs, which `client/examples/show` and `show-config` run. The snippets hold the code that the guides show.
-foreach(example IN ITEMS worker registry limits snippets config_snippets election_snippets)
+foreach(example IN ITEMS leader worker registry limits snippets config_snippets election_snippets)
   add_executable(${example} ${example}.cc)
   target_link_libraries(${example} PRIVATE conclave_client_library)
   set_target_properties(${example} PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${CMAKE_BINARY_DIR}/bin/examples")

@@ -89,6 +89,7 @@ add("bench_stress_test", "unit", "benchmarks.stress_test", tools="protoc")
 add("bench_suite_test", "unit", "benchmarks.suite_test", tools="protoc")
 for topic in ("schedule", "nemesis", "judging", "properties", "aim", "reach", "run", "trial", "report", "overload", "history", "whole_run", "campaign"):
     add(f"chaos_{topic}_test", "unit", f"chaos.{topic}_test")
+add("chaos_manual_test", "unit", "chaos.manual_test")
 add("chaos_minority_test", "unit", "chaos.minority.verdict_test")
 add("schema_compared", "unit", "e2e.client.schema.compare_test", "conclave-schema-judge")
 add("e2e_runner_test", "unit", "e2e.runner_test")
@@ -170,6 +171,7 @@ add_variant("forming_leftovers_full", "e2e full", "forming_leftovers", arguments
 add_variant("forming_history_full", "e2e full", "forming_history", arguments="", without="forming_history")
 add("containment", "e2e load", "e2e.faults.containment_test", f"{CTL} conclave-links libconclave_faults.so", "protoc")
 add("streams_full", "e2e full", "e2e.faults.streams_test", f"{CTL} conclave-links libconclave_faults.so", "etcdctl")
+add("readme", "e2e", "e2e.client.readme_test", f"{CTL} examples/leader")
 add("election_guide", "e2e", "e2e.client.election_guide_test", f"{CTL} examples/election_snippets")
 for topic, tools in {"protocol": "", "bindings": "gcc", "guide": "cc"}.items():
     add(f"lead_{topic}", "e2e", f"e2e.client.lead.{topic}_test", CTL, tools, arguments="-k Quick")
