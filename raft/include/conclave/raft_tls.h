@@ -1,5 +1,5 @@
 // Mutual TLS between the members of a conclave::raft cluster. Link conclave::raft_tls, which needs
-// OpenSSL 3, and see docs/guides/embedding-raft.md.
+// OpenSSL 3, and see docs/guides/operating-raft.md.
 #pragma once
 
 #include <memory>

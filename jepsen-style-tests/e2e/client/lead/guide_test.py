@@ -117,7 +117,9 @@ class Quick(GuideTest):
     def test_c(self):
         for path in (EXAMPLES / "leader.c", REPOSITORY / "client/c/conclave_lead.h"):
             shutil.copy(path, self.folder)
-        self.shell(blocks("sh")[0])
+        installation, compilation = blocks("sh")
+        self.assertIn(installation.splitlines()[-1], blocks("sh", REFERENCE)[0].splitlines())  # the class Full runs those
+        self.shell(compilation)
         self.check_service(b"c", self.folder / "leader")
 
 
