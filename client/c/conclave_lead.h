@@ -55,7 +55,7 @@ typedef struct conclave_lead_options {
   const char* program;  // by default the variable CONCLAVECTL, or else conclavectl in PATH
 } conclave_lead_options;
 
-// ---- The implementation of docs/reference/api.md. Names with cvl_ are private. ----
+// ---- The implementation of docs/internals/line-protocols.md. Names with cvl_ are private. ----
 
 #ifdef __cplusplus
 #define CVL_CAST(type, value) static_cast<type>(value)

@@ -1,4 +1,4 @@
-// Where a configuration lies in the store. configuration-formats.md describes the keys for programs
+// The keys of a configuration. docs/internals/configuration.md describes them for programs
 // in any language. Pure functions, any thread.
 #pragma once
 

@@ -1,4 +1,4 @@
-// What the keys beside documents hold, as JSON (configuration-formats.md): log entries, stages of
+// The JSON in the keys beside documents (docs/internals/configuration.md): log entries, stages of
 // a roll-out, and reports of readers. Unknown fields are left for later releases. Plain values.
 #pragma once
 

@@ -1,5 +1,5 @@
 // The record of what `config apply` last took from its folders for one configuration. It tells a
-// change in a file from a change in the store. docs/reference/configuration-formats.md describes
+// change in a file from a change in the store. docs/internals/configuration.md describes
 // its key. One thread. The functions that take a client throw Failure.
 #pragma once
 

@@ -1,5 +1,5 @@
 // `config reader`: reads a configuration for the parent process, which acknowledges each step.
-// docs/reference/api.md describes the messages.
+// docs/internals/line-protocols.md describes the messages.
 #include <fmt/format.h>
 #include <poll.h>
 #include <unistd.h>

@@ -1,5 +1,5 @@
 // `conclavectl candidate`: one term of an election for the parent process.
-// docs/reference/api.md describes the messages and the guarantees.
+// docs/internals/line-protocols.md describes the messages and the guarantees.
 #include <poll.h>
 #include <unistd.h>
 

@@ -1,6 +1,6 @@
-// The lines of the election and configuration protocols (docs/reference/api.md) on the standard
-// input and output. Only Flush blocks, so a service that does not read cannot delay a deadline. One
-// thread at a time.
+// The lines of the election and configuration protocols (docs/internals/line-protocols.md) on the
+// standard input and output. Only Flush blocks, so a service that does not read cannot delay a
+// deadline. One thread at a time.
 #pragma once
 
 #include <poll.h>

@@ -1,4 +1,4 @@
-// Follows the configuration "checkout" through docs/reference/api.md: java Settings.java
+// Follows the configuration "checkout" through docs/internals/line-protocols.md: java Settings.java
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import java.io.IOException;

@@ -1,4 +1,4 @@
-// Follows the configuration "checkout" through docs/reference/api.md: go run settings.go
+// Follows the configuration "checkout" through docs/internals/line-protocols.md: go run settings.go
 package main
 
 import (

@@ -1,4 +1,4 @@
-// Leads the election "scheduler" through docs/reference/api.md: java Leader.java
+// Leads the election "scheduler" through docs/internals/line-protocols.md: java Leader.java
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static java.nio.file.StandardOpenOption.READ;
 import static java.nio.file.StandardOpenOption.WRITE;

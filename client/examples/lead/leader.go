@@ -1,4 +1,4 @@
-// Leads the election "scheduler" through docs/reference/api.md: go run leader.go
+// Leads the election "scheduler" through docs/internals/line-protocols.md: go run leader.go
 package main
 
 import (

@@ -1,4 +1,4 @@
-"""Keeps a value current in one process: the service's side of the configuration protocol in docs/reference/api.md."""
+"""Keeps a value current in one process: the service's side of the configuration protocol in docs/internals/line-protocols.md."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The service's side of docs/reference/api.md, for one child process."""
+"""The service's side of docs/internals/line-protocols.md, for one child process."""
 
 from __future__ import annotations
 

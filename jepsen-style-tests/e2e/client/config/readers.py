@@ -108,7 +108,7 @@ def pages(tool: Tool, examples: str) -> None:
             timeout=HANG_LIMIT_S,
             env=os.environ | {"CONCLAVECTL": CTL},
         )
-    page = (REPOSITORY / "docs/reference/configuration-formats.md").read_text()
+    page = (REPOSITORY / "docs/internals/configuration.md").read_text()
     code = re.findall(r"^```python\n(.*?)^```$", page, re.DOTALL | re.M)
     assert len(code) == 1 and code[0].count("\n") <= 50
     module: dict[str, Any] = {}

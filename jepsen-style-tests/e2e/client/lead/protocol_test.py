@@ -1,4 +1,4 @@
-"""Tests the statements of docs/reference/api.md on `conclavectl candidate`. Tier 2 runs the class Quick."""
+"""Tests the statements of docs/internals/line-protocols.md on `conclavectl candidate`. Tier 2 runs the class Quick."""
 
 import fcntl
 import os
