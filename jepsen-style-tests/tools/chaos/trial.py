@@ -6,7 +6,7 @@
                 trial.wait(2)
             trial.check("three members", len(cluster.members) == 3)
 
-docs/reference/fault-injection.md explains it to users.
+docs/internals/chaos-clients.md explains it to users.
 """
 
 import argparse

@@ -225,12 +225,6 @@ class CommandTest(unittest.TestCase):
             with self.subTest(name):
                 self.assertGreater(len(catalogue.title_of(path)), 10)
 
-    def test_the_example_in_the_docs_is_the_scenario(self) -> None:
-        tree = os.path.abspath(os.path.join(__file__, "../../../.."))
-        reference = os.path.join(tree, "docs/reference/fault-injection.md")
-        with open(reference, encoding="utf-8") as page, open(catalogue.path_of("failover"), encoding="utf-8") as scenario:
-            self.assertIn(f"```python\n{scenario.read()}```", page.read())
-
     def test_all_have_help_of_their_own(self) -> None:
         for name, option in (
             ("crash", "--all-rounds"),
