@@ -13,7 +13,7 @@ from e2e.support import memory, rpc, settings
 
 KEYS = {"key": b"key", "range_end": b"kez"}
 KEEPALIVE_MAX_S = 0.1
-# As in docs/reference/capacity.md, for keys of 15 bytes. The member's limit on deletes relies on this figure.
+# As in docs/operations/sizing.md, for keys of 15 bytes. The member's limit on deletes relies on this figure.
 MEMORY_PER_KEY = 300 + 11 * 15
 CACHE_BYTES = 80 * memory.MIB
 

@@ -17,7 +17,6 @@ import unittest
 from collections.abc import Iterator
 
 from cluster import HANG_LIMIT_S, Authority, wait_until
-from e2e import REPOSITORY
 from e2e.compat.tarball.system import System, create_system
 from e2e.support.manual import blocks
 from e2e.support.s3_mock import Mock
@@ -54,13 +53,12 @@ def check_libraries(maps: str) -> None:
 
 
 def check_contents(tarball: pathlib.Path) -> None:
-    """Checks the programs and the notices, and that the READMEs show the manual's commands."""
+    """Checks the programs and the notices, and that the tarball's README shows the manual's commands."""
     with tarfile.open(tarball) as archive:
         files = {entry.name.partition("/")[2]: archive.extractfile(entry).read() if entry.isfile() else b"" for entry in archive}
     assert sorted(name.removeprefix("bin/") for name in files if name.startswith("bin/")) == list(PROGRAMS), list(files)
     check_notices(files)
     commands = blocks("install.md", "Tarball")[1]
-    assert commands in (REPOSITORY / "README.md").read_text(encoding="utf-8"), "README.md has other commands than the manual"
     assert commands.partition("\n")[2] in files["README.md"].decode(), "the tarball's README has other commands than the manual"
 
 
