@@ -39,19 +39,22 @@ Name NewestUntil(const std::vector<Name>& names, int64_t now_ms) {
 
 }  // namespace
 
-absl::Status Snapshotter::Step() {
-  const AgentStatus status = agent_.status();
+bool Snapshotter::IsDue(const AgentStatus& status) const {
+  if (status.session == 0) return false;
   // A store may return without its objects. The backoff still applies, because a snapshot that does
   // not fit causes an outage itself.
   const bool has_returned = status.outages != outages_ && backoff_ms_ == 0;
-  const bool is_due = status.session != session_ || has_returned ||
-                      agent_.HasPassed(paused_ms_, pause_ms_) ||
-                      (awaited_revision_ && status.archived_revision >= *awaited_revision_);
-  if (status.session == 0 || !is_due) return absl::OkStatus();
+  return status.session != session_ || has_returned || agent_.HasPassed(paused_ms_, pause_ms_) ||
+         (state_ == State::kAhead && status.archived_revision >= newest_.last);
+}
+
+absl::Status Snapshotter::Step() {
+  const AgentStatus status = agent_.status();
+  if (!IsDue(status)) return absl::OkStatus();
   session_ = status.session;
   outages_ = status.outages;
   pause_ms_ = 0;
-  awaited_revision_.reset();
+  state_ = State::kUnlisted;
   absl::Status result = Maintain(status);
   backoff_ms_ = result.ok() ? 0 : std::clamp(2 * backoff_ms_, kBackoffMinMs, kBackoffMaxMs);
   if (!result.ok()) {
@@ -75,41 +78,34 @@ absl::StatusOr<Timeline> Snapshotter::List(const std::string& name) {
   return timeline;
 }
 
+Snapshotter::State Snapshotter::Classify(const Timeline& timeline,
+                                         int64_t archived_revision) const {
+  if (failed_ == newest_) return unrestorable_ > 0 ? State::kUnrestorable : State::kFlawed;
+  if (timeline.IsVerified(newest_)) return State::kVerified;
+  if (newest_ == Name()) return State::kMissing;
+  return archived_revision < newest_.last ? State::kAhead : State::kUnverified;
+}
+
 absl::Status Snapshotter::Maintain(const AgentStatus& status) {
   const absl::StatusOr<Timeline> listed = List(status.timeline);
   if (!listed.ok()) return listed.status();
   const Timeline& timeline = *listed;
-  const Name newest = NewestUntil(timeline.snapshots, agent_.now_ms());
+  newest_ = NewestUntil(timeline.snapshots, agent_.now_ms());
   const int64_t verified_ms = NewestUntil(timeline.verified, agent_.now_ms()).to_ms;
-  if (timeline.IsVerified(newest) && failed_ != newest) unrestorable_ = 0;
-  absl::Status result = DetectDamage(timeline, newest);
-  const bool is_covered =
-      newest.last >= status.archived_revision || timeline.CanRestore(status.archived_revision);
-  const bool has_lost_objects = !is_covered && status.covered_session == status.session;
-  if (has_lost_objects) {
-    agent_.log(fmt::format(
-        "verification failed: objects of {} are missing, so no snapshot leads to revision {}",
-        status.timeline, status.archived_revision));
+  state_ = Classify(timeline, status.archived_revision);
+  if (state_ == State::kVerified) unrestorable_ = 0;
+  absl::Status result = DetectDamage(timeline);
+  const bool is_covered = ReportCoverage(timeline, status, verified_ms);
+  if (state_ == State::kAhead) {
+    result = Prune(timeline);  // the Recorder may be waiting for space
+    pause_ms_ = TimeUntilListingMs(timeline);
+    return result;
   }
-  agent_.Update([&](AgentStatus& s) {
-    if (has_lost_objects) ++s.verification_failures;
-    s.covered_session = is_covered && unrestorable_ == 0 ? status.session : 0;
-    s.snapshot_ms = newest.to_ms;
-    s.verified_ms = verified_ms;
-  });
-  // Verification comes first. Otherwise it would never run if snapshots take longer than their
-  // interval.
-  if (newest != Name() && !timeline.IsVerified(newest) && failed_ != newest) {
-    if (status.archived_revision < newest.last) {
-      awaited_revision_ = newest.last;
-      result = Prune(timeline);  // the Recorder may be waiting for space
-      pause_ms_ = TimeUntilListingMs(timeline);
-      return result;
-    }
-    result = Verify(timeline, newest);
-    if (result.ok()) return result;
+  if (state_ == State::kUnverified) {
+    result = Verify(timeline);
+    if (result.ok()) return result;  // the next step is due at once, and classifies the outcome
   }
-  const int64_t left_ms = TimeUntilSnapshotMs(newest);
+  const int64_t left_ms = TimeUntilSnapshotMs();
   // An error in verifying or pruning must not prevent snapshots.
   result.Update(Prune(timeline));
   if (is_covered && left_ms > 0) {
@@ -126,26 +122,45 @@ absl::Status Snapshotter::Maintain(const AgentStatus& status) {
   return result;
 }
 
-// Finds damage that has occurred since the verification of `newest`, and makes a snapshot due.
-absl::Status Snapshotter::DetectDamage(const Timeline& timeline, const Name& newest) {
-  const bool was_examined = timeline.IsVerified(newest) || failed_ == newest;
-  if (!was_examined || unrestorable_ > 0) return absl::OkStatus();
-  absl::Status status = ReadChangedSegments(timeline, newest);
-  if (status.ok()) status = CheckListedObjects(store_, timeline, newest);
+bool Snapshotter::ReportCoverage(const Timeline& timeline, const AgentStatus& status,
+                                 int64_t verified_ms) {
+  const bool is_covered =
+      newest_.last >= status.archived_revision || timeline.CanRestore(status.archived_revision);
+  const bool has_lost_objects = !is_covered && status.covered_session == status.session;
+  if (has_lost_objects) {
+    agent_.log(fmt::format(
+        "verification failed: objects of {} are missing, so no snapshot leads to revision {}",
+        status.timeline, status.archived_revision));
+  }
+  agent_.Update([&](AgentStatus& s) {
+    if (has_lost_objects) ++s.verification_failures;
+    s.covered_session = is_covered && unrestorable_ == 0 ? status.session : 0;
+    s.snapshot_ms = newest_.to_ms;
+    s.verified_ms = verified_ms;
+  });
+  return is_covered;
+}
+
+// Finds damage that has occurred since the verification of `newest_`, and makes a snapshot due.
+absl::Status Snapshotter::DetectDamage(const Timeline& timeline) {
+  if (state_ != State::kVerified && state_ != State::kFlawed) return absl::OkStatus();
+  absl::Status status = ReadChangedSegments(timeline);
+  if (status.ok()) status = CheckListedObjects(store_, timeline, newest_);
   if (!absl::IsDataLoss(status)) return status;
   agent_.log(fmt::format("verification failed: {}; saving a new snapshot", MessageOf(status)));
   agent_.Update([](AgentStatus& s) { ++s.verification_failures; });
-  failed_ = newest;
+  failed_ = newest_;
   unrestorable_ = 1;
+  state_ = State::kUnrestorable;
   return absl::OkStatus();
 }
 
-// Reads each segment after `newest` once, and again if its size changes.
-absl::Status Snapshotter::ReadChangedSegments(const Timeline& timeline, const Name& newest) {
+// Reads each segment after `newest_` once, and again if its size changes.
+absl::Status Snapshotter::ReadChangedSegments(const Timeline& timeline) {
   std::vector<Name> names = timeline.segments;
   std::erase_if(names, [&](const Name& name) {
     const auto known = std::ranges::lower_bound(intact_, name);
-    return name.Precedes(newest) ||
+    return name.Precedes(newest_) ||
            (known != intact_.end() && *known == name && known->listed_bytes == name.listed_bytes);
   });
   SegmentReader reader(store_, timeline, names);
@@ -153,7 +168,7 @@ absl::Status Snapshotter::ReadChangedSegments(const Timeline& timeline, const Na
   for (size_t i = 0; i < names.size(); ++i) {
     Segment segment;
     absl::Status status = reader.Next(segment);
-    if (status.ok()) status = ReadEvents(store_, timeline, segment, newest.last, ignore);
+    if (status.ok()) status = ReadEvents(store_, timeline, segment, newest_.last, ignore);
     if (status.ok()) status = workspace_.progress("checking segments", i + 1, names.size());
     if (!status.ok()) return status;
   }
@@ -171,15 +186,15 @@ int64_t Snapshotter::TimeUntilListingMs(const Timeline& timeline) const {
   return left_ms;
 }
 
-int64_t Snapshotter::TimeUntilSnapshotMs(const Name& newest) const {
+int64_t Snapshotter::TimeUntilSnapshotMs() const {
   int64_t every_ms = agent_.options.snapshot_every_ms;
-  if (failed_ == newest) {
-    every_ms = std::min(every_ms, kReplaceFailedMs);
-    if (unrestorable_ > 0) every_ms = std::min(every_ms, (unrestorable_ - 1) * kReplaceAgainMs);
+  if (state_ == State::kFlawed) every_ms = std::min(every_ms, kReplaceFailedMs);
+  if (state_ == State::kUnrestorable) {
+    every_ms = std::min({every_ms, kReplaceFailedMs, (unrestorable_ - 1) * kReplaceAgainMs});
   }
   // A listing omits the last snapshot if a marker from a clock that was ahead counts it as pruned.
   const int64_t now_ms = agent_.now_ms();
-  return std::max(newest.to_ms, saved_ms_ <= now_ms ? saved_ms_ : 0) + every_ms - now_ms;
+  return std::max(newest_.to_ms, saved_ms_ <= now_ms ? saved_ms_ : 0) + every_ms - now_ms;
 }
 
 absl::Status Snapshotter::Save(const Timeline& timeline, int64_t archived_revision) {
@@ -245,8 +260,8 @@ absl::Status Snapshotter::Upload(const Timeline& timeline, const Name& name, Fil
   return status;
 }
 
-absl::Status Snapshotter::Verify(const Timeline& timeline, const Name& newest) {
-  const auto index = static_cast<size_t>(std::ranges::find(timeline.snapshots, newest) -
+absl::Status Snapshotter::Verify(const Timeline& timeline) {
+  const auto index = static_cast<size_t>(std::ranges::find(timeline.snapshots, newest_) -
                                          timeline.snapshots.begin());
   const size_t first = std::max<size_t>(index, 1) - 1;
   const absl::StatusOr<Verification> result = VerifyTimeline(store_, timeline, workspace_, first);
@@ -256,14 +271,14 @@ absl::Status Snapshotter::Verify(const Timeline& timeline, const Name& newest) {
     agent_.log(fmt::format("verification failed: {}", problem));
   }
   if (!result->problems.empty()) {
-    failed_ = newest;
+    failed_ = newest_;
     unmarked_.reset();
     agent_.Update([](AgentStatus& s) { ++s.verification_failures; });
     return absl::OkStatus();
   }
-  absl::Status status = WriteObject(store_, timeline.KeyOf(newest.As(Kind::kVerified)), "");
-  if (absl::IsResourceExhausted(status)) unmarked_ = newest;
-  if (status.ok()) agent_.log(fmt::format("verified the snapshot of revision {}", newest.last));
+  absl::Status status = WriteObject(store_, timeline.KeyOf(newest_.As(Kind::kVerified)), "");
+  if (absl::IsResourceExhausted(status)) unmarked_ = newest_;
+  if (status.ok()) agent_.log(fmt::format("verified the snapshot of revision {}", newest_.last));
   return status;
 }
 
