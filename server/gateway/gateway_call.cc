@@ -90,7 +90,7 @@ void GatewayCall::ReadBeside(std::string json,
       [self = shared_from_this(), loop = lane_->loop, body = std::move(json), done]() mutable {
         // The body of a closed call is no longer counted, so it must not wait for others like it.
         absl::StatusOr<std::string> message = absl::CancelledError();
-        if (!self->closed_) message = self->ReadRequest(body);
+        if (self->state_ != State::kClosed) message = self->ReadRequest(body);
         std::string().swap(body);
         loop->Post([self = std::move(self), message = std::move(message), done] {
           (*self.*done)(message);
@@ -110,7 +110,7 @@ absl::StatusOr<std::string> GatewayCall::TakeMessage(std::string_view& text) con
 }
 
 void GatewayCall::OnRequest(const absl::StatusOr<std::string>& message) {
-  if (closed_) return;
+  if (state_ == State::kClosed) return;
   std::string().swap(request_.body);
   response_->SetHeldInput({});
   if (!open()) return;
@@ -121,7 +121,7 @@ void GatewayCall::OnRequest(const absl::StatusOr<std::string>& message) {
 }
 
 void GatewayCall::StartMethod() {
-  method_started_ = true;
+  state_ = State::kRunning;
   if (RpcObserver* observer = lane_->observer) observer->OnStarted(*method_);
 }
 
@@ -164,8 +164,8 @@ bool GatewayCall::FeedOne() {
   if (decoded_) return FeedMessage(*std::exchange(decoded_, std::nullopt));
   unread_.remove_prefix(std::min(unread_.find_first_not_of(" \t\r\n"), unread_.size()));
   if (unread_.empty() && response_->HasMoreInput()) return false;
-  if (unread_.empty() && fed_) {
-    if (!std::exchange(end_told_, true)) handler_->OnHalfClose();
+  if (unread_.empty() && input_ != Input::kNothing) {
+    if (std::exchange(input_, Input::kHalfClose) == Input::kMessages) handler_->OnHalfClose();
     return false;
   }
   if (unread_.size() >= kLongBodyBytes && lane_->beside != nullptr) {
@@ -180,7 +180,7 @@ bool GatewayCall::FeedOne() {
 }
 
 void GatewayCall::OnLongMessage(const absl::StatusOr<std::string>& message) {
-  if (closed_) return;
+  if (state_ == State::kClosed) return;
   decoding_bytes_ = 0;
   if (open()) decoded_ = message;
   Feed();
@@ -191,7 +191,7 @@ bool GatewayCall::FeedMessage(const absl::StatusOr<std::string>& message) {
     Finish(message.status());
     return false;
   }
-  fed_ = true;
+  if (input_ == Input::kNothing) input_ = Input::kMessages;
   CountReceived(message->size());
   if (open()) handler_->OnMessage(*message);
   return true;
@@ -264,7 +264,7 @@ void GatewayCall::SendPart(std::string part) {
 }
 
 void GatewayCall::WriteSome() {
-  if (lane_ == nullptr || unwritten_.empty() || writes_later_) return;
+  if (state_ == State::kClosed || unwritten_.empty() || writes_later_) return;
   if (started_ && !response_->Writable()) {
     owes_writable_ = true;  // and goes on then
     return;
@@ -283,7 +283,7 @@ void GatewayCall::WriteSome() {
   if (!unwritten_.empty() || !response_->Writable()) owes_writable_ = true;
   if (!unwritten_.empty()) {
     WriteLater();
-  } else if (finished_) {
+  } else if (!open()) {
     EndResponse(status_);
   }
 }
@@ -381,9 +381,7 @@ void GatewayCall::OnWritable() {
 
 void GatewayCall::Finish(const absl::Status& status) {
   if (!open()) return;
-  finished_ = true;
-  CancelTimer();
-  ReportHandled(status.code());
+  End(State::kFinished, status.code());
   status_ = status;
   if ((status.ok() || is_stream()) && !unwritten_.empty()) return;  // ends when all is written
   DropUnwritten();
@@ -421,10 +419,8 @@ void GatewayCall::Abandon() {
 // --- The end -------------------------------------------------------------------------------------
 
 void GatewayCall::OnClosed() {
-  CancelTimer();
-  if (!std::exchange(finished_, true)) ReportHandled(absl::StatusCode::kCancelled);
+  End(State::kClosed, absl::StatusCode::kCancelled);
   lane_ = nullptr;
-  closed_ = true;
   unread_ = {};
   std::string().swap(request_.body);
   DropUnwritten();
@@ -433,12 +429,9 @@ void GatewayCall::OnClosed() {
   if (const std::unique_ptr<StreamHandler> handler = std::move(handler_)) handler->OnClosed();
 }
 
-void GatewayCall::CancelTimer() {
+void GatewayCall::End(State next, absl::StatusCode code) {
   if (deadline_timer_ != 0) lane_->loop->CancelTimer(std::exchange(deadline_timer_, 0));
-}
-
-void GatewayCall::ReportHandled(absl::StatusCode code) {
-  if (lane_->observer == nullptr || !method_started_) return;
+  if (state_.exchange(next) != State::kRunning || lane_->observer == nullptr) return;
   lane_->observer->OnHandled(*method_, code, lane_->loop->Now() - begun_);
 }
 

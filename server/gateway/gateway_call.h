@@ -1,10 +1,20 @@
 // A Call (server/rpc/call.h) whose client speaks JSON over plain HTTP: the request's body holds its
 // messages, and the response is one object, or a line for each message of a stream. Services see no
 // difference. On the lane of the client's connection.
+//
+// A call is kDecoding until its request is converted from JSON, and then kRunning. A bidirectional
+// call runs at once, because it converts each message separately. Finish, an invalid request or the
+// deadline makes either state kFinished. OnClosed makes any state kClosed.
+//
+// The state only moves forward. The call is open() in the first two states, and accepts messages
+// only then. The observer gets OnStarted when the call enters kRunning and OnHandled when it leaves
+// it, so a request that cannot be decoded is not counted. A kFinished call may still be writing the
+// messages that it has accepted. A kClosed call has no lane, handler or unwritten messages.
 #pragma once
 
 #include <atomic>
 #include <cstddef>
+#include <cstdint>
 #include <list>
 #include <memory>
 #include <optional>
@@ -37,7 +47,7 @@ class GatewayCall final : public Call,
   const CallPeer& peer() const override { return *request_.peer; }
   std::optional<std::string_view> Metadata(std::string_view name) const override;
   Instant deadline() const override { return deadline_; }
-  bool open() const override { return !finished_ && lane_ != nullptr; }
+  bool open() const override { return state_ < State::kFinished; }
   void Send(const google::protobuf::MessageLite& message) override;
   void SendBytes(std::string_view message) override;
   void BeginMessage(size_t bytes) override;
@@ -56,6 +66,11 @@ class GatewayCall final : public Call,
   void OnClosed() override;
 
  private:
+  enum class State : uint8_t { kDecoding, kRunning, kFinished, kClosed };
+  // What the handler of a bidirectional call has received. It gets the half-close at most once, and
+  // only after a message.
+  enum class Input : uint8_t { kNothing, kMessages, kHalfClose };
+
   bool is_stream() const { return method_->kind != MethodKind::kUnary; }
 
   // The request of a method that takes one message.
@@ -86,10 +101,11 @@ class GatewayCall final : public Call,
   absl::StatusOr<std::string> NextPiece();
   void DropUnwritten();
   void EndResponse(const absl::Status& status);
-  void ReportHandled(absl::StatusCode code);
-  void CancelTimer();
+  // Enters kFinished or kClosed. Reports `code` to the observer if the method was running.
+  void End(State next, absl::StatusCode code);
 
-  const ServerContext* lane_;  // nullptr once closed
+  std::atomic<State> state_ = State::kDecoding;  // the thread that decodes a long body reads it too
+  const ServerContext* lane_;                    // nullptr in kClosed
   const GatewayMethod* const types_;
   const Method* const method_;
   HttpRequest request_;
@@ -103,10 +119,9 @@ class GatewayCall final : public Call,
   std::string_view unread_;    // of the request's body
   size_t decoding_bytes_ = 0;  // of a stream's message that another thread converts
   std::optional<absl::StatusOr<std::string>> decoded_;  // that message, until the handler gets it
+  Input input_ = Input::kNothing;
   bool paused_ = false;
-  bool feeding_ = false;   // Feed is under way or will be
-  bool fed_ = false;       // the handler has got a message
-  bool end_told_ = false;  // and knows that there is no further one
+  bool feeding_ = false;  // Feed is under way or will be
 
   std::string message_;  // a response as far as it has come; that of a unary method
   // Long messages, and those of a stream that follow them, are converted in pieces.
@@ -125,9 +140,6 @@ class GatewayCall final : public Call,
   bool started_ = false;      // some of the response has been written
   size_t untaken_bytes_ = 0;  // of response messages in their frames, as gRPC would have them
   bool owes_writable_ = false;
-  bool method_started_ = false;
-  bool finished_ = false;
-  std::atomic<bool> closed_ = false;  // for the thread that decodes a long body
 };
 
 }  // namespace conclave::server
