@@ -89,7 +89,7 @@ std::string RollbackGuard::Claim(raft::NodeId peer, size_t marks_max) {
   }
   std::string claim;
   PutVarint(claim, core_->state().config.id.value());
-  PutByte(claim, !isolated_ && core_->state().LeaderId() != raft::kNoNode ? 1 : 0);
+  PutByte(claim, !isolated() && core_->state().LeaderId() != raft::kNoNode ? 1 : 0);
   EncodeMarks(marks, claim);
   return claim;
 }
@@ -127,7 +127,7 @@ std::set<raft::NodeId> RollbackGuard::ContradictingMembers() const {
 }
 
 void RollbackGuard::Report(const std::function<void()>& event) {
-  if (!std::exchange(isolated_, true)) event();
+  if (std::exchange(state_, State::kIsolated) != State::kIsolated) event();
 }
 
 // ---- Raft messages. ----
@@ -137,16 +137,16 @@ void RollbackGuard::SetReceiver(Receiver receiver) {
     receiver.received =
         [this, pass = std::move(receiver.received)](std::vector<raft::Message>& messages) mutable {
           std::erase_if(messages, [this](const raft::Message& one) { return !Inspect(one); });
-          if (!isolated_) pass(messages);
+          if (!isolated()) pass(messages);
         };
   }
   parts_.network->SetReceiver(std::move(receiver));
 }
 
 void RollbackGuard::Send(std::vector<raft::Message> messages) {
-  if (isolated_) return;
+  if (isolated()) return;
   Observe();
-  if (is_idle_ || has_unsaved_marks_) Save();
+  if (writer_ == Writer::kIdle || has_unsaved_marks_) Save();
   if (!witnesses_.empty()) {
     std::erase_if(messages, [this](const auto& one) { return witnesses_.contains(one.to); });
   }
@@ -156,7 +156,7 @@ void RollbackGuard::Send(std::vector<raft::Message> messages) {
 // Members whose disks are old could elect one of them, although they know of later commits. In any
 // other cluster, a candidate that lacks a committed entry cannot win anyway.
 bool RollbackGuard::Inspect(const raft::Message& message) {
-  if (isolated_ || witnesses_.contains(message.from)) return false;
+  if (isolated() || witnesses_.contains(message.from)) return false;
   const raft::MemoryLog& log = core_->state().log;
   if (const auto* request = std::get_if<raft::AppendRequest>(&message.body)) {
     return InspectAppend(*request);
@@ -183,7 +183,8 @@ bool RollbackGuard::LacksPeersCommit(raft::Term last_term, raft::LogIndex last_i
 void RollbackGuard::InspectHeartbeat(raft::Term term, const raft::Heartbeat& heartbeat) {
   if (events_.rolled_back == nullptr || term < core_->term()) return;
   const bool lost = heartbeat.commit > core_->last_index() && !core_->Status().incomplete;
-  if (std::exchange(suspected_, lost) && lost) Report(events_.rolled_back);
+  if (lost && state_ == State::kSuspected) return Report(events_.rolled_back);
+  state_ = lost ? State::kSuspected : State::kTrusted;
 }
 
 // The core would overwrite the entries that it does not know as committed, which after a crash can
@@ -219,12 +220,12 @@ void RollbackGuard::Observe() {
 
 // A contradiction can also arise between peers that are already connected.
 void RollbackGuard::Tick() {
-  if (isolated_) return;
+  if (isolated()) return;
   parts_.executor->RunAt(parts_.executor->Now() + kGuardTick, [this, alive = alive_] {
     if (*alive) Tick();
   });
   Observe();
-  is_idle_ = !saving_;
+  if (writer_ == Writer::kThrottled) writer_ = Writer::kIdle;
   Save();
   const raft::Configuration& configuration = core_->configuration();
   const bool votes = configuration.IsVoter(core_->state().config.id);
@@ -252,9 +253,9 @@ void RollbackGuard::Compare(raft::NodeId peer) {
 
 // After an error, such as a full disk, it waits for the next commit and then writes all marks.
 void RollbackGuard::Save() {
-  if (saving_ || (!has_unsaved_marks_ && saved_index_ == marks_.latest().index)) return;
-  saving_ = true;
-  is_idle_ = false;
+  const bool is_saved = !has_unsaved_marks_ && saved_index_ == marks_.latest().index;
+  if (writer_ == Writer::kWriting || is_saved) return;
+  writer_ = Writer::kWriting;
   saved_index_ = marks_.latest().index;
   const bool all = std::exchange(has_unsaved_marks_, false) || !file_is_complete_;
   parts_.fs->RunInBackground(
@@ -265,7 +266,7 @@ void RollbackGuard::Save() {
       parts_.executor,
       [this, alive = alive_](const absl::Status& status) {
         if (!*alive) return;
-        saving_ = false;
+        writer_ = Writer::kThrottled;
         file_is_complete_ = status.ok();
       });
 }

@@ -6,9 +6,20 @@
 // committed other entries since. Such peers exchange no Raft messages, so the side with the quorum
 // continues undisturbed. A member of the other side stops, and keeps what may be the only copy of
 // its entries. On the main event loop.
+//
+// The guard starts as kTrusted. A heartbeat that reports lost entries makes it kSuspected. The next
+// heartbeat makes it kIsolated if it reports them too, and otherwise kTrusted again. A
+// contradicting leader, or Isolate, makes either state kIsolated. That state is final: no Raft
+// message passes in either direction, claims name no leader, and no further event is reported.
+//
+// The Writer of the marks file has its own cycle, with at most one write in progress. It is
+// kWriting during a write, kThrottled from then until the next tick, and kIdle after a tick with
+// nothing to save. A commit is saved at once in kIdle, and waits for the tick in kThrottled. New
+// marks other than the latest, such as those of a new term, do not wait for the tick.
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <functional>
 #include <map>
 #include <memory>
@@ -54,7 +65,7 @@ class RollbackGuard : public raft::Transport {
   // Starts to guard `core`, before any message arrives. Blocks to read the marks.
   void Watch(const raft::Core* core, Events events);
   // Drops all Raft messages from now on.
-  void Isolate() { isolated_ = true; }
+  void Isolate() { state_ = State::kIsolated; }
 
   // Returns the part of a hello to `peer` that Admit needs.
   std::string ClaimFor(raft::NodeId peer);
@@ -71,6 +82,10 @@ class RollbackGuard : public raft::Transport {
   }
 
  private:
+  enum class State : uint8_t { kTrusted, kSuspected, kIsolated };
+  enum class Writer : uint8_t { kIdle, kWriting, kThrottled };
+
+  bool isolated() const { return state_ == State::kIsolated; }
   std::string Claim(raft::NodeId peer, size_t marks_max);
   // Returns true if the core may receive `message`.
   bool Inspect(const raft::Message& message);
@@ -88,17 +103,15 @@ class RollbackGuard : public raft::Transport {
   const Parts parts_;
   const raft::Core* core_ = nullptr;
   Events events_;
+  State state_ = State::kTrusted;
   CommitMarks marks_;
   std::map<raft::NodeId, CommitMark> peer_commits_;  // the latest, of the peers that agree
   std::map<raft::NodeId, CommitMark> witnesses_;     // own marks that the others contradict
   std::set<raft::NodeId> compared_;                  // since the marks last grew
+  Writer writer_ = Writer::kThrottled;
   raft::LogIndex saved_index_;
   bool has_unsaved_marks_ = false;  // apart from the latest
   bool file_is_complete_ = false;   // this process has written it without an error
-  bool saving_ = false;
-  bool is_idle_ = false;  // the last tick had nothing to save, so the next commit is saved at once
-  bool suspected_ = false;
-  bool isolated_ = false;
   const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
 
