@@ -9,8 +9,10 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <csignal>
+#include <cstdint>
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
@@ -66,6 +68,19 @@ void ReportStartFailure(const char* verb, const char* object, int error) {
   std::fprintf(stderr, "Error: cannot %s %s: %s\n", verb, object, std::strerror(error));
 }
 
+// The command is kRunning until it exits or the hold is ending. An ending hold leads to
+// kStoppingAll, or to kStoppingCommand if the command may stop its workers itself. The exit of the
+// command follows the first arrow below. A lingering state ends when its time is over, or when the
+// hold is ending.
+//
+//   kRunning         -> kLingering          -> kStoppingLeftovers
+//   kStoppingCommand -> kLingeringAfterStop -> kStoppingLeftovers
+//   kStoppingAll     ------------------------> kStoppingLeftovers
+//
+// No state is entered twice. SIGTERM has been sent in each kStopping state, and SIGKILL follows at
+// KillAt(), so a renewal can delay the end but not cancel it. The command's pid is signalled only
+// in the left column, because it may be reused afterwards. The guardian exits after SIGKILL, or
+// when the command has exited and no process remains.
 class Guardian {
  public:
   Guardian(int link, char* const* command) : link_(link), command_(command) {}
@@ -88,37 +103,57 @@ class Guardian {
     if (!Start()) return Finish(kCannotRun);
     Send({.kind = FromGuardian::kStarted, .command = pid_});
     while (true) {
-      const nanoseconds next = asked_to_end_ ? KillAt() : std::min(AskAt(), linger_until_);
+      const nanoseconds next = IsStopping() ? KillAt() : std::min(AskAt(), linger_until_);
       itimerspec at{};
       at.it_value.tv_sec = next.count() / 1'000'000'000;
       at.it_value.tv_nsec = next.count() % 1'000'000'000;
       timerfd_settime(timer, TFD_TIMER_ABSTIME, &at, nullptr);
       pollfd events[] = {
           {timer, POLLIN, 0}, {signals, POLLIN, 0}, {tool_gone_ ? -1 : link_, POLLIN, 0}};
-      poll(events, std::size(events), command_status_ ? kPollLeftoversMs : -1);
+      poll(events, std::size(events), CommandRuns() ? -1 : kPollLeftoversMs);
       if (events[2].revents != 0) Receive();
       TakeSignal(signals);
       Reap();
-      if (command_status_ && Remaining().empty()) break;
+      if (!CommandRuns() && Remaining().empty()) break;
       AskToEndIfDue();
-      if (asked_to_end_ && BootTime() >= KillAt()) {
+      if (IsStopping() && BootTime() >= KillAt()) {
         KillAll();
         break;
       }
     }
     // /proc can hide the processes of other users.
     if (!SparesDaemons() && HasLiveChild()) end_.survivors = true;
-    return Finish(command_status_.value_or(kSignalBase + SIGKILL));
+    return Finish(command_status_);
   }
 
  private:
+  enum class State : uint8_t {
+    kRunning,
+    kStoppingCommand,  // only the command has received SIGTERM
+    kStoppingAll,
+    kLingering,           // the command has exited before the guardian asked it to
+    kLingeringAfterStop,  // terminating the others does not count as cutting them short
+    kStoppingLeftovers,
+  };
+  // The strongest request to exit that the user has sent to the command.
+  enum class ExitRequest : uint8_t { kNone, kOtherSignal, kSigterm };
+
+  bool CommandRuns() const {
+    using enum State;
+    return state_ == kRunning || state_ == kStoppingCommand || state_ == kStoppingAll;
+  }
+  bool IsStopping() const {
+    using enum State;
+    return state_ == kStoppingCommand || state_ == kStoppingAll || state_ == kStoppingLeftovers;
+  }
   nanoseconds Deadline() const { return paused_until_.value_or(until_); }
   nanoseconds AskAt() const { return Deadline() - MarginsOf(ttl_).ask; }
   nanoseconds KillAt() const { return std::min(Deadline() - MarginsOf(ttl_).kill, end_by_); }
   bool HoldIsEnding() const { return tool_gone_ || lost_ || stop_ || BootTime() >= AskAt(); }
 
   bool SparesDaemons() const {
-    return !setup_.rules.is_service && exited_ && !interrupted_ && !end_.lost && !HoldIsEnding();
+    return !setup_.rules.is_service && exited_ && request_ == ExitRequest::kNone && !end_.lost &&
+           !HoldIsEnding();
   }
   // Selects the daemons of a command that has exited by itself, such as a service that it started.
   Spared Daemons() const {
@@ -147,7 +182,7 @@ class Guardian {
         lost_ = true;
         break;
       case ToGuardian::kStop:
-        stop_ = !command_status_;
+        stop_ = CommandRuns();
         break;
       case ToGuardian::kSignal:
         Forward(message.signal);
@@ -181,8 +216,8 @@ class Guardian {
   }
 
   void RecordSignal(int signal) {
-    interrupted_ = interrupted_ || AsksToExit(signal);
-    terminated_ = terminated_ || signal == SIGTERM;
+    if (AsksToExit(signal)) request_ = std::max(request_, ExitRequest::kOtherSignal);
+    if (signal == SIGTERM) request_ = ExitRequest::kSigterm;
   }
 
   // Sends the signal to the command, unless it has received it as a member of this group.
@@ -190,7 +225,7 @@ class Guardian {
     RecordSignal(signal);
     // Log filters have received it too.
     if (signal == SIGTERM && group_has_it) setup_.linger_ns = 0;
-    if (command_status_) return;  // its pid may have been reused
+    if (!CommandRuns()) return;  // its pid may have been reused
     if (!group_has_it || getpgid(pid_) != own_group_) kill(pid_, signal);
   }
 
@@ -242,26 +277,35 @@ class Guardian {
       int state = 0;
       const pid_t child = waitpid(-1, &state, WNOHANG | WUNTRACED | WCONTINUED);
       if (child <= 0) return;
-      if (child != pid_ || command_status_) continue;
-      if (!asked_to_end_) paused_until_.reset();
+      if (child != pid_ || !CommandRuns()) continue;
+      if (state_ == State::kRunning) paused_until_.reset();
       if (WIFCONTINUED(state)) continue;
       if (WIFSTOPPED(state)) {
         if (setup_.rules.is_service) paused_until_ = Deadline();
         CommandStopped(WSTOPSIG(state));
       } else {
-        exited_ = WIFEXITED(state);
-        command_status_ = exited_ ? WEXITSTATUS(state) : kSignalBase + WTERMSIG(state);
-        // A shell reports the crash of its child as an exit status.
-        if (*command_status_ != 0 && setup_.watcher >= 0) {
-          exited_ = false;
-          setup_.linger_ns = 0;
-        }
-        linger_until_ = BootTime() + nanoseconds(setup_.linger_ns);
-        if (asked_main_only_) asked_to_end_ = false;  // now it is the turn of the others
-        if (asked_to_end_) end_by_ = std::min(end_by_, BootTime() + kLeftoversEndWithin);
+        CommandExited(state);
       }
     }
     raise(SIGCHLD);  // there may be more
+  }
+
+  void CommandExited(int wait_status) {
+    exited_ = WIFEXITED(wait_status);
+    command_status_ = exited_ ? WEXITSTATUS(wait_status) : kSignalBase + WTERMSIG(wait_status);
+    // A shell reports the crash of its child as an exit status.
+    if (command_status_ != 0 && setup_.watcher >= 0) {
+      exited_ = false;
+      setup_.linger_ns = 0;
+    }
+    linger_until_ = BootTime() + nanoseconds(setup_.linger_ns);
+    if (state_ == State::kStoppingAll) return EnterStoppingLeftovers();
+    state_ = state_ == State::kRunning ? State::kLingering : State::kLingeringAfterStop;
+  }
+
+  void EnterStoppingLeftovers() {
+    state_ = State::kStoppingLeftovers;
+    end_by_ = std::min(end_by_, BootTime() + kLeftoversEndWithin);
   }
 
   void CommandStopped(int signal) {
@@ -276,20 +320,19 @@ class Guardian {
   }
 
   void AskToEndIfDue() {
-    if (asked_to_end_ || (!HoldIsEnding() && BootTime() < linger_until_)) return;
-    asked_to_end_ = true;
-    if (command_status_) {
-      end_.cut_short = !interrupted_ && !asked_main_only_;
-      end_by_ = std::min(end_by_, BootTime() + kLeftoversEndWithin);
-    } else {
+    if (IsStopping() || (!HoldIsEnding() && BootTime() < linger_until_)) return;
+    if (state_ == State::kRunning) {
       end_.lost = true;
+      // The lease still lasts, so the command may stop its workers in its own way.
+      const bool shutting_down = setup_.rules.is_service && request_ == ExitRequest::kSigterm;
+      const bool main_only = (setup_.rules.signal_main_only || shutting_down) && !lost_;
+      state_ = main_only ? State::kStoppingCommand : State::kStoppingAll;
+    } else {
+      end_.cut_short = state_ == State::kLingering && request_ == ExitRequest::kNone;
+      EnterStoppingLeftovers();
     }
-    // The lease still lasts, so the command may stop its workers in its own way.
-    const bool shutting_down = setup_.rules.is_service && terminated_;
-    asked_main_only_ =
-        (setup_.rules.signal_main_only || shutting_down) && !command_status_ && !lost_;
-    if (asked_main_only_) {
-      if (!terminated_) kill(pid_, SIGTERM);
+    if (state_ == State::kStoppingCommand) {
+      if (request_ != ExitRequest::kSigterm) kill(pid_, SIGTERM);
       kill(pid_, SIGCONT);
       return;
     }
@@ -334,8 +377,10 @@ class Guardian {
   const pid_t tool_group_ = getpgid(tool_);
   const Terminal terminal_;
   GuardianSetup setup_;
+  State state_ = State::kRunning;
+  ExitRequest request_ = ExitRequest::kNone;
   pid_t pid_ = -1;
-  std::optional<int> command_status_;
+  int command_status_ = kSignalBase + SIGKILL;  // unless it exits before KillAll
   nanoseconds until_{0};
   std::optional<nanoseconds> paused_until_;  // later renewals do not count for a paused service
   nanoseconds ttl_{0};
@@ -344,11 +389,7 @@ class Guardian {
   bool tool_gone_ = false;
   bool lost_ = false;
   bool stop_ = false;
-  bool asked_to_end_ = false;
-  bool asked_main_only_ = false;
-  bool terminated_ = false;   // the command has received SIGTERM
-  bool exited_ = false;       // the command was not terminated by a signal
-  bool interrupted_ = false;  // the user has asked the command to exit
+  bool exited_ = false;  // the command was not terminated by a signal
   CommandEnd end_;
 };
 
