@@ -63,6 +63,14 @@ struct ServiceSettings {
   bool has_earlier_forks = false;  // processes that map no record of this term may do its work
 };
 
+// A term is kCampaigning until the service is sent its first deadline, and then kLeading. A request
+// to stop makes a leader kStopping, which sends no later deadline. There are three final states. A
+// campaign that ends for any reason is kWithdrawn. A leadership ends as kWorkEnded if the service
+// has resigned, or has crashed and its work is over. Otherwise it ends as kUnconfirmed.
+//
+// The state only moves forward, so a process leads at most once. Every state that is granted() has
+// a hold and a deadline. In kUnconfirmed the service may still be working, so the hold is released
+// only if the last deadline has passed. The other two final states release it at once.
 class ServiceTerm {
  public:
   // `service` is a pidfd, or -1 without fast failover.
@@ -89,10 +97,10 @@ class ServiceTerm {
   // Blocks until the term is over, and returns the exit status. Throws Failure if the campaign
   // fails.
   int Run() {
-    while (!over_) {
+    while (!over()) {
       Ping();
       members_.Report(channel_);
-      if (!granted()) Campaign();
+      if (state_ == State::kCampaigning) Campaign();
       if (hold_) ReportDeadline();
       requests_.Advance(granted() ? &*hold_ : nullptr);
       HandleEvents();
@@ -100,10 +108,10 @@ class ServiceTerm {
       if (granted()) ReportStopRequest();
       // Nothing can end the wait for the deadline early, and a service manager waits for this exit.
       const bool is_orphan = terminated_ && channel_.closed() && service_ < 0;
-      over_ = over_ || is_orphan || (granted() && !hold_->Holds());
+      if (!over() && (is_orphan || (granted() && !hold_->Holds()))) End(State::kUnconfirmed);
     }
     // After a restore, a hold is lost while its key still keeps other candidates waiting.
-    const bool may_revoke = service_stopped_ || BootMs() >= deadline_;
+    const bool may_revoke = state_ != State::kUnconfirmed || BootMs() >= deadline_;
     if (may_revoke) RecordEndOfWork(tool_.client());
     if (may_revoke && record_) record_->Discard();
     if (hold_ && may_revoke) static_cast<void>(hold_->Release().Wait());  // or else it expires
@@ -115,7 +123,19 @@ class ServiceTerm {
   }
 
  private:
-  bool granted() const { return deadline_.count() != 0; }
+  enum class State : std::uint8_t {
+    kCampaigning,
+    kLeading,
+    kStopping,
+    kWithdrawn,
+    kUnconfirmed,
+    kWorkEnded,
+  };
+
+  bool granted() const { return state_ != State::kCampaigning && state_ != State::kWithdrawn; }
+  bool over() const { return state_ >= State::kWithdrawn; }
+  // Ends a leadership with `outcome`, or withdraws a campaign.
+  void End(State outcome) { state_ = granted() ? outcome : State::kWithdrawn; }
   milliseconds Silence() const { return BootMs() - last_pong_; }
   // Returns for how much longer the last answer of the service permits renewals.
   milliseconds RenewalWindow() const { return ttl_ / 5 - Silence(); }
@@ -146,13 +166,14 @@ class ServiceTerm {
     const milliseconds now = BootMs();
     const milliseconds left = hold_->TimeLeft();
     const bool renewed = now + left > deadline_ + kRenewalMin;
-    if (stopping_ || !renewed || left <= ttl_ / 3) return;
-    if (!granted()) {
+    if (state_ == State::kStopping || !renewed || left <= ttl_ / 3) return;
+    if (state_ == State::kCampaigning) {
       if (left <= ttl_ / 2 || RenewalWindow().count() <= 0) return;
       if (record_) channel_.Send({"record", record_->Offer()});
       hold_->shared()->RenewFor(RenewalWindow());
       hold_->ResetWatchdog(watchdog_);
       look_.reset();
+      state_ = State::kLeading;
     }
     deadline_ = now + left;
     channel_.Send({"leading", std::to_string(hold_->fence().token),
@@ -183,11 +204,11 @@ class ServiceTerm {
   milliseconds TimeToNextStep() const {
     const milliseconds now = BootMs();
     // A leader's ping can wait for the next renewal, which wakes this thread anyway.
-    const milliseconds slack = granted() && !stopping_ ? ttl_ / 20 : milliseconds(0);
+    const milliseconds slack = state_ == State::kLeading ? ttl_ / 20 : milliseconds(0);
     milliseconds wait = pinged_ ? ttl_ : next_ping_ + slack - now;
     if (!granted() && (campaign_ || hold_)) wait = std::min(wait, ttl_ / 2 - Silence());
     if (campaign_ && !look_) wait = std::min(wait, next_look_ - now);
-    if (hold_) wait = std::min(wait, granted() && !stopping_ ? SpareTime() : hold_->TimeLeft());
+    if (hold_) wait = std::min(wait, state_ == State::kLeading ? SpareTime() : hold_->TimeLeft());
     return std::clamp<milliseconds>(wait + milliseconds(1), milliseconds(1), std::chrono::hours(1));
   }
 
@@ -228,7 +249,9 @@ class ServiceTerm {
 
   // Blocks until the work of a service that has died or failed is over, or the lease is.
   void HandleCrash(bool waits_for_forks) {
-    if (std::exchange(over_, true) || !granted()) return;
+    if (over()) return;
+    End(State::kUnconfirmed);
+    if (state_ == State::kWithdrawn) return;
     hold_->RequestStop();
     milliseconds pause(1);
     bool warned = false;
@@ -242,7 +265,7 @@ class ServiceTerm {
       std::this_thread::sleep_for(std::exchange(pause, std::min(2 * pause, kLookForForksMax)));
     }
     std::this_thread::sleep_for(delay_);
-    service_stopped_ = true;
+    state_ = State::kWorkEnded;
   }
 
   void HandleLine(const std::string& line) {
@@ -263,7 +286,7 @@ class ServiceTerm {
     } else if (line == "crashed") {
       HandleCrash(/*waits_for_forks=*/unmapped_);
     } else if (line == "resign") {
-      over_ = service_stopped_ = true;
+      End(State::kWorkEnded);
     } else if (fields && fields->size() == 2 && fields->at(0) == "watchdog" &&
                absl::SimpleAtoi(fields->at(1), &number) && number >= 0) {
       watchdog_ = milliseconds(number);
@@ -281,8 +304,9 @@ class ServiceTerm {
 
   // Ends a campaign at once. A leadership ends when the service resigns, or at its deadline.
   void Stop(const std::string& cause) {
-    if (!granted()) over_ = true;
-    if (over_ || std::exchange(stopping_, true)) return;
+    if (state_ == State::kCampaigning) state_ = State::kWithdrawn;
+    if (state_ != State::kLeading) return;
+    state_ = State::kStopping;
     hold_->RequestStop();
     if (status_ != kDone || !hold_->Holds()) return;
     if (settings_.protocol < 2) return channel_.Send({"stop"});
@@ -302,6 +326,7 @@ class ServiceTerm {
   const int service_;
   const ServiceSettings settings_;
 
+  State state_ = State::kCampaigning;
   std::optional<TermRecord> record_;
   std::optional<Pollable<Hold>> campaign_;
   std::optional<Pollable<Listing>> look_;
@@ -316,9 +341,6 @@ class ServiceTerm {
   bool unmapped_ = false;    // the service no longer maps the record
   bool terminated_ = false;  // this process has received SIGTERM or SIGINT
   bool step_down_sent_ = false;
-  bool stopping_ = false;
-  bool service_stopped_ = false;  // it has resigned or died
-  bool over_ = false;
   int status_ = kDone;
 };
 
