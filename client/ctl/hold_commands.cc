@@ -22,9 +22,9 @@ namespace {
 constexpr std::chrono::seconds kElectTtl{60};  // etcdctl's
 constexpr std::int64_t kDefaultTtlS = 10;
 
-// Without `--`, the words are etcdctl's command for the name "run".
-void WarnIfRunWasMeant(std::string_view command, const std::vector<std::string>& words) {
-  if (words.size() < 2 || words[0] != "run") return;
+// Without `-- COMMAND`, the words `run NAME` are etcdctl's command for the name "run".
+void WarnIfRunWasMeant(std::string_view command, const Words& words) {
+  if (words.separated || words.before.size() != 2 || words.before[0] != "run") return;
   Warn(fmt::format(
       "\"run\" is taken as the name; to run a command, use: conclavectl {} run NAME -- COMMAND",
       command));
@@ -94,7 +94,7 @@ class Elect : public Command {
     if (words.size() == 2 && listen_) {
       throw Failure(kBadArguments, "proposal given but -l is set");
     }
-    if (!listen_) WarnIfRunWasMeant("elect", words);
+    if (!listen_) WarnIfRunWasMeant("elect", all);
     AwaitTlsFiles(tool);
     const Signals signals;
     tool.printer();
@@ -147,7 +147,7 @@ class Lock : public Command {
                     "lock takes a lock name argument and an optional command to execute");
     }
     const std::chrono::milliseconds ttl = TtlOf(ttl_s_);
-    WarnIfRunWasMeant("lock", words);
+    WarnIfRunWasMeant("lock", all);
     AwaitTlsFiles(tool);
     const Signals signals;
     tool.printer();

@@ -33,6 +33,15 @@ TEST(SummaryTest, HealthyClusterHasNoProblems) {
   ExpectVerdict(HealthyFacts(), ClusterHealth::kHealthy, "");
 }
 
+TEST(SummaryTest, SortsTheMembersByName) {
+  doctor::Observations facts = HealthyFacts();
+  facts.members[0].name = "m10";
+  std::vector<std::string> names;
+  const ClusterSummary summary = Summarize(facts);
+  for (const MemberView& member : summary.view.members) names.push_back(member.sample.name);
+  EXPECT_EQ(names, (std::vector<std::string>{"m2", "m3", "m10"}));
+}
+
 TEST(DoctorReportTest, SaysThatAnEarlierReleaseDoesNotCheckElections) {
   doctor::Report report;
   doctor::NoteMissingElectionCheck(report);

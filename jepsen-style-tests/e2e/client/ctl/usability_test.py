@@ -80,6 +80,13 @@ class HelpTest(UsabilityTest):
 
 
 class ArgumentTest(UsabilityTest):
+    def test_only_run_and_a_name_get_the_hint_about_a_missing_command(self) -> None:
+        self.cluster()
+        for typed in ("lock run true", "lock run -- true", "lock run true x", "lock -- run true", "lock job true", "lock run job -- true"):
+            with self.subTest(typed):
+                done = self.ctl(*typed.split())
+                self.assertEqual((done.returncode, "lock run NAME -- COMMAND" in done.stderr), (0, typed == "lock run true"), done.stderr)
+
     def test_durations(self) -> None:
         self.cluster()
         self.assertIn("TTL(300s)", self.output("lease", "grant", "5m"))
