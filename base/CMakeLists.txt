@@ -32,6 +32,7 @@ add_custom_target(conclave_version_source
 add_library(conclave_version STATIC "${version_source}")
 add_dependencies(conclave_version conclave_version_source)
 target_include_directories(conclave_version PUBLIC "${PROJECT_SOURCE_DIR}")
+conclave_library(conclave_help SOURCES help.cc DEPS conclave_version fmt::fmt)
 
 # The only source that is compiled with the checkout's path.
 add_library(conclave_source_path STATIC EXCLUDE_FROM_ALL source_path.cc)
@@ -44,7 +45,7 @@ conclave_test(base_test
     memory_file_content_test.cc memory_file_system_test.cc posix_executor_test.cc posix_reads_test.cc posix_removal_test.cc random_test.cc
     text_test.cc pem_test.cc wildcard_name_test.cc types_test.cc
     edit_distance_test.cc posix_launcher_test.cc posix_scoped_fd_test.cc utf8_test.cc
-  APART co_test.cc version_test.cc
-  DEPS conclave_base conclave_version ASAN)
+  APART co_test.cc help_test.cc version_test.cc
+  DEPS conclave_base conclave_help conclave_version ASAN)
 # The same headers as the simulator has them.
 conclave_test(simulation_hooks_test SOURCES probe_test.cc seeded_bug_test.cc DEPS conclave_base_sim conclave_source_path ONE_THREAD)

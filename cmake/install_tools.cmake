@@ -1,5 +1,9 @@
-# What `cmake --install` puts beside conclavectl: its manual page and the scripts that make shells complete its command lines.
-# The program prints them, so they know what it knows. Component: tools.
+# What `cmake --install` puts beside conclavectl: the manual, its manual page and the scripts that make shells complete its command lines.
+# The program prints the last two, so they know what it knows. Component: tools.
+
+# The checkout's layout keeps the links whole, and the paths that messages and alerts cite. Only one Debian package can own these files.
+install(FILES README.md CHANGELOG.md CONTRIBUTING.md TYPE DOC COMPONENT tools)
+install(DIRECTORY docs TYPE DOC COMPONENT tools)
 
 if(NOT TARGET conclavectl)
   return()

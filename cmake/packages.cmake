@@ -50,7 +50,7 @@ and leases, served over the gRPC API of etcd v3.
 .
 This package contains conclavectl (command-line client), conclave-backup
 (continuous backup), conclave-snapshot (snapshot restore), conclave-bench (load
-generator) and conclave-wal (prints a member's write-ahead log).")
+generator), conclave-wal (prints a member's write-ahead log) and the manual.")
 
 if(TARGET conclave-chaos-clients AND CONCLAVE_PYTHON)
   list(APPEND CPACK_COMPONENTS_ALL testing)

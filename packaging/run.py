@@ -4,6 +4,7 @@
 
 Ways: `prefix` (cmake --install, then find_package and pkg-config), `subproject` (FetchContent) and `debian` (packages).
 The way `raft` builds the example of conclave::raft from the installed files and from source, where CMake finds no gRPC.
+The way `help` checks the help and the version of every installed program, and the installed manual.
 The build folder must hold the target `installable`. The way `service` needs no build: it runs the package's installation script.
 """
 
@@ -26,6 +27,7 @@ EXAMPLE = os.path.join(HERE, "example")
 LEADER = os.path.join(EXAMPLE, "leader.cc")
 TESTS = os.path.join(SOURCE, "client", "examples", "testing_snippets.cc")  # of a service, which need no server
 RUN_MAX_S = 60.0
+HELP_COLUMNS = 100
 # What a shared library may show: the names that the public headers declare in namespace conclave.
 PUBLIC = re.compile(r"((typeinfo|typeinfo name|vtable) for )?conclave::(operator|internal::|[A-Z])")
 
@@ -177,6 +179,7 @@ def way_debian(build: str, folder: str) -> None:
         "etc/default/conclave",
         "usr/lib/systemd/system/conclave.service",
         "usr/share/doc/libconclave0/copyright",
+        "usr/share/doc/conclave/docs/operations/backup.md",
         "etc/default/conclave-backup",
         "usr/lib/systemd/system/conclave-backup.service",
         "usr/lib/sysusers.d/conclave-backup.conf",
@@ -233,6 +236,37 @@ def check_raft_parts(folder: str, example: str) -> None:
         assert "[  PASSED  ] 2 tests" in run(test)
 
 
+def check_help(program: pathlib.Path, version: str) -> str:
+    """Checks --help, -h and --version of a program, and returns its help."""
+    text, short, versions = (run(str(program), flag, timeout_s=RUN_MAX_S, environment={"COLUMNS": "100"}) for flag in ("--help", "-h", "--version"))
+    assert text == short, f"{program.name}: -h differs from --help"
+    assert re.match(r".+\n\nExamples:\n  .*conclave", text), f"{program.name}: the help does not begin with an example:\n{text}"
+    assert "share/doc/conclave/docs" in text, f"{program.name}: the help does not say where the manual is"
+    for line in text.splitlines():
+        assert len(line) <= HELP_COLUMNS, f"{program.name}: this line is too long: {line}"
+    assert f"{program.name} version: {version}\n" in versions.lower(), f"{program.name} --version: {versions!r}"
+    return text
+
+
+def way_help(build: str, folder: str) -> None:
+    """Checks the help of each installed program, and that the manual has the pages that the helps, the alerts and its own pages cite."""
+    prefix = pathlib.Path(folder, "usr")
+    for component in ("server", "tools", "testing"):
+        run("cmake", "--install", build, "--prefix", str(prefix), "--component", component)
+    (version,) = re.findall(r"^version: \D*([\d.]+)", pathlib.Path(HERE, "helm/Chart.yaml").read_text(encoding="utf-8"), re.MULTILINE)
+    programs = [path for path in prefix.rglob("*") if path.is_file() and os.access(path, os.X_OK) and path.suffix != ".so"]
+    assert {"conclave", "conclavectl", "conclave-chaos", "conclave-links"} <= {program.name for program in programs}, programs
+    texts = [check_help(program, version) for program in programs]
+    texts += [path.read_text(encoding="utf-8") for path in prefix.glob("share/conclave/monitoring/*.yml")]
+    manual = prefix / "share/doc/conclave"
+    for page in re.findall(r"docs/[\w/-]+\.md", "\n".join(texts)):
+        assert (manual / page).is_file(), f"{page} is cited, but not installed"
+    for path in (manual / "README.md", manual / "CHANGELOG.md", *manual.glob("docs/**/*.md")):
+        for link in re.findall(r"\]\(([\w./-]+\.(?:md|png|svg))[#)]", path.read_text(encoding="utf-8")):
+            target = (path.parent / link).resolve()
+            assert target.is_file() or not target.is_relative_to((manual / "docs").resolve()), f"{path} links to {link}, which is not installed"
+
+
 def check_postinst(folder: str, package: str, script: str, unit: str) -> None:
     """Runs postinst in a temporary root. A first installation must neither enable nor start the service, and an upgrade restarts it."""
     root = pathlib.Path(folder)
@@ -272,6 +306,7 @@ WAYS: dict[str, Callable[[str, str], None]] = {
     "subproject": way_subproject,
     "debian": way_debian,
     "raft": way_raft,
+    "help": way_help,
     "service": way_service,
 }
 

@@ -51,7 +51,7 @@ conclave_library(conclave_ctl
     elect/member_memory.cc elect/operator_commands.cc elect/run_commands.cc elect/term_record.cc elect/watcher.cc elect/while_held.cc await_tls_files.cc
     elect/record_sweeper.cc config/service_reader.cc
   DEPS conclave_client_library conclave_credentials conclave_ctl_common conclave_ctl_guard conclave_ctl_protos conclave_health nlohmann_json::nlohmann_json
-  OWN conclave_version absl::flat_hash_set OpenSSL::SSL OpenSSL::Crypto PkgConfig::xcrypt)
+  OWN conclave_help conclave_version absl::flat_hash_set OpenSSL::SSL OpenSSL::Crypto PkgConfig::xcrypt)
 conclave_program(conclavectl SOURCES ctl_main.cc DEPS conclave_ctl)
 
 conclave_test(ctl_test
@@ -61,4 +61,4 @@ conclave_test(ctl_test
     render/content_test.cc roster/removal_plan_test.cc status/summary_test.cc top/top_test.cc
     render/outputs_test.cc render/template_test.cc
   APART typed_lines_test.cc
-  DEPS conclave_ctl ONE_THREAD)
+  DEPS conclave_ctl conclave_source_path ONE_THREAD)

@@ -46,6 +46,7 @@ std::string CommandsOf(const std::vector<CommandEntry>& commands) {
     for (const std::string_view example : ExamplesOf(entry.name)) {
       text += absl::StrReplaceAll(Roff(example), {{"'", "\\(aq"}}) + "\n";
     }
+    text += absl::StrReplaceAll(Roff(DetailsOf(entry.name)), {{"'", "\\(aq"}});
     text += ".fi\n.RE\n" + FlagsOf(FlagRows(entry));
   }
   return text;

@@ -243,6 +243,8 @@ add_scenario("lifetime_short", "alone", "lifetime --seed 1 --steps replace,rotat
 add_scenario("chaos_minority_full_disk", "alone", "minority --faults full-disk --hold 15s", "conclavectl")
 add("raft_counter", "e2e", "e2e.faults.raft_counter", "examples/counter")
 add("packaging_service", "e2e", "packaging/run", tools="deb-systemd-helper", arguments="service")
+add("packaging_help", "e2e packaging", "packaging/run",
+    f"{CHAOS} conclavectl conclave-backup conclave-bench conclave-cluster conclave-gallery conclave-snapshot conclave-wal", "cmake", arguments="help")
 add("packaging_parsers", "e2e packaging", "packaging/dependencies", tools="cmake ninja pkg-config", arguments="parsers")
 add("released_managed", "e2e fixed_ports", "e2e.compat.released.managed", f"{CTL} conclave-backup conclave-snapshot")
 add("released_programs", "e2e packaging", "packaging/released",

@@ -11,7 +11,7 @@ conclave_library(conclave_raft_wal_dump
   SOURCES wal_dump.cc wal_dump_text.cc
   DEPS conclave_raft_wal fmt::fmt nlohmann_json::nlohmann_json)
 add_executable(conclave-wal wal_main.cc)
-target_link_libraries(conclave-wal PRIVATE conclave_raft_wal_dump)
+target_link_libraries(conclave-wal PRIVATE conclave_help conclave_raft_wal_dump)
 
 conclave_test(wal_test
   SOURCES

@@ -216,7 +216,7 @@ TEST_F(WalProgramTest, AUsageErrorNamesItsCause) {
 
 TEST_F(WalProgramTest, HelpExplainsTheOptionsAndTheExitStatus) {
   EXPECT_EQ(Run("--help"), 0);
-  EXPECT_THAT(output_, StartsWith("usage: conclave-wal"));
+  EXPECT_THAT(output_, HasSubstr("\nUsage: conclave-wal"));
   EXPECT_THAT(output_, HasSubstr("\n  --json "));
   EXPECT_THAT(output_, HasSubstr("\n  --entries "));
   EXPECT_THAT(output_, HasSubstr("\nExit status: 0"));

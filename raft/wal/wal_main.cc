@@ -7,6 +7,7 @@
 #include <string>
 #include <string_view>
 
+#include "base/help.h"
 #include "base/posix_file_system.h"
 #include "base/text.h"
 #include "raft/wal/wal_dump.h"
@@ -14,8 +15,10 @@
 namespace {
 
 constexpr std::string_view kUsage =
-    "usage: conclave-wal [--json] [--entries] DIR\n\n"
-    "Prints the segments and records of the write-ahead log (WAL) in DIR, and any corruption.\n"
+    "Prints the segments and records of a write-ahead log (WAL), and any corruption.\n\n"
+    "Examples:\n"
+    "  conclave-wal /var/lib/conclave/data/member/wal\n\n"
+    "Usage: conclave-wal [--json] [--entries] DIR\n\n"
     "DIR is DATA_DIR/member/wal, or --wal-dir. The tool only reads, so the member may be "
     "running.\n\n"
     "  --json     print one JSON object instead of a table\n"
@@ -25,7 +28,6 @@ constexpr std::string_view kUsage =
 struct Arguments {
   bool json = false;
   bool entries = false;
-  bool help = false;
   std::string directory;
   std::string error;
 };
@@ -38,8 +40,6 @@ Arguments Parse(int argc, char** argv) {
       arguments.json = true;
     } else if (argument == "--entries") {
       arguments.entries = true;
-    } else if (argument == "--help" || argument == "-h") {
-      arguments.help = true;
     } else if (argument.starts_with("-")) {
       arguments.error = "unknown option " + std::string(argument);
     } else if (!arguments.directory.empty()) {
@@ -57,11 +57,10 @@ void Print(std::FILE* to, std::string_view text) { std::fwrite(text.data(), 1, t
 }  // namespace
 
 int main(int argc, char** argv) {
-  const Arguments arguments = Parse(argc, argv);
-  if (arguments.help) {
-    Print(stdout, kUsage);
-    return 0;
+  for (int i = 1; i < argc; ++i) {
+    if (conclave::AnswerHelpOrVersion(argv[i], "conclave-wal", kUsage)) return 0;
   }
+  const Arguments arguments = Parse(argc, argv);
   if (!arguments.error.empty()) {
     Print(stderr, "conclave-wal: " + arguments.error + "\n" + std::string(kUsage));
     return 2;

@@ -5,7 +5,7 @@ conclave_library(conclave_config
   APART validate.cc join_flags.cc retired_flags.cc
   APART check_tls.cc
   DEPS conclave_base conclave_version absl::status absl::statusor absl::strings fmt::fmt
-  OWN conclave_config_text yaml-cpp)
+  OWN conclave_config_text conclave_help yaml-cpp)
 
 conclave_test(config_test
   SOURCES

@@ -37,10 +37,8 @@ absl::Status Error(fmt::format_string<Parts...> format, Parts&&... parts) {
 
 absl::Status UnknownFlag(std::string_view name) {
   const std::string_view nearest = NearestFlag(name);
-  if (nearest.empty()) {
-    return Error("unknown flag: expected a flag that conclave --help lists");
-  }
-  return Error("unknown flag: expected a flag that conclave --help lists, perhaps --{}", nearest);
+  if (nearest.empty()) return Error("unknown flag --{}; conclave --help lists the flags", name);
+  return Error("unknown flag --{}; did you mean --{}?", name, nearest);
 }
 
 bool MayStandAlone(FlagSyntax syntax) {
@@ -69,7 +67,7 @@ absl::Status TakeArguments(const std::vector<std::string>& arguments, Settings& 
     }
     const Flag* flag = FindFlag(name);
     if (flag == nullptr) {
-      problems.Add("--" + name, UnknownFlag(name));
+      problems.Add("", UnknownFlag(name));
       const bool has_value = equals != std::string_view::npos || i + 1 == arguments.size() ||
                              arguments[i + 1].starts_with('-');
       if (!has_value) ++i;  // what follows is most likely its value

@@ -81,8 +81,8 @@ TEST(CommandLineTest, EachErrorNamesTheFlagAndWhatWasExpected) {
     std::string expected;
   };
   const Case cases[] = {
-      {{"--data-dri=x"}, "--data-dri: unknown flag", "--data-dir"},
-      {{"--xyzzy"}, "--xyzzy: unknown flag", "expected a flag that conclave --help lists"},
+      {{"--data-dri=x"}, "unknown flag --data-dri; ", "did you mean --data-dir?"},
+      {{"--xyzzy"}, "unknown flag --xyzzy; ", "conclave --help lists the flags"},
       {{"--name"}, "--name: ", "expected a value"},
       {{"serve"}, "\"serve\": ", "expected a flag"},
       {{"-"}, "\"-\": ", "expected a flag"},
@@ -120,7 +120,7 @@ TEST(CommandLineTest, AnErrorNamesAllThatIsWrong) {
             "this version of conclave: expected their defaults; omit these settings; "
             "--max-txn-ops: bad value \"0\": expected an integer of at least 1");
   EXPECT_THAT(Error({"--data-dri", "x", "--name=m", "--foobar=1", "--enable-v2"}),
-              AllOf(StartsWith("--data-dri: unknown flag"), HasSubstr("; --foobar: unknown flag"),
+              AllOf(StartsWith("unknown flag --data-dri"), HasSubstr("; unknown flag --foobar"),
                     HasSubstr("; --enable-v2: not supported")));
 }
 
@@ -176,7 +176,7 @@ TEST(CommandLineTest, OldNamesAreTakenWithAWarning) {
 
 TEST(CommandLineTest, HelpAndVersionArePrinted) {
   for (const char* argument : {"--help", "-help", "-h", "--h"}) {
-    EXPECT_THAT(Parse({argument}).print, StartsWith("Usage: conclave"));
+    EXPECT_THAT(Parse({argument}).print, HasSubstr("\nUsage: conclave"));
   }
   EXPECT_EQ(Parse({"--version"}, {{"ETCD_NAME", "x"}, {"ETCD_MAX_TXN_OPS", "bad"}}).print,
             "etcd Version: 3.6.14\nconclave Version: " + std::string(ConclaveVersion()) +

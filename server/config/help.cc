@@ -5,11 +5,29 @@
 #include <utility>
 #include <variant>
 
+#include "base/help.h"
 #include "fmt/format.h"
 #include "server/config/flags.h"
 
 namespace conclave::server {
 namespace {
+
+constexpr std::string_view kIntroduction =
+    R"(Runs one member of a cluster that serves the etcd v3 API.
+
+Examples:
+  conclave --join=10.0.0.1,10.0.0.2,10.0.0.3 --cluster-size=3 --certs-dir=/etc/conclave/member \
+    --listen-metrics-urls=http://0.0.0.0:2381 --auto-compaction-retention=1h --config-cert-auth
+      Run this on three machines for production (docs/operations/production.md).
+  conclave
+      Starts a single member on http://localhost:2379, with its data in default.etcd.
+
+Usage: conclave [flags]
+
+Write a flag as --name value or --name=value, and a boolean as --name or --name=false.
+You can also set a flag with the environment variable ETCD_NAME or CONCLAVE_NAME (upper case,
+'_' for '-'), or put all settings in a file (--config-file), one "name: value" per line.
+)";
 
 constexpr std::array<std::pair<FlagGroup, std::string_view>, 9> kTitles = {{
     {FlagGroup::kMember, "Member"},
@@ -57,15 +75,7 @@ std::string NamesText() {
 }  // namespace
 
 std::string HelpText() {
-  std::string text =
-      "Usage: conclave [flags]\n\n"
-      "Runs one member of a cluster that serves the etcd v3 API. Without flags, it starts a\n"
-      "single-member cluster on http://localhost:2379 and stores its data in default.etcd.\n\n"
-      "Write a flag as --name value or --name=value, and a boolean as --name or --name=false.\n"
-      "You can also set a flag with the environment variable ETCD_NAME or CONCLAVE_NAME (upper "
-      "case,\n"
-      "'_' for '-'), or put all settings in a file (--config-file), one \"name: value\" per "
-      "line.\n";
+  std::string text(kIntroduction);
   for (const auto& [group, title] : kTitles) {
     if (const std::string flags = GroupText(group); !flags.empty()) {
       text += fmt::format("\n{}:\n{}", title, flags);
@@ -75,7 +85,7 @@ std::string HelpText() {
           NamesText<OnlyDefault>();
   text +=
       "\netcd flags that are accepted but have no effect:\n" + NamesText<NoEffect, AlwaysDone>();
-  return text;
+  return fmt::format("{}\n{}", WrapHelp(text), kManualNote);
 }
 
 }  // namespace conclave::server

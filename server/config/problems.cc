@@ -33,7 +33,7 @@ absl::Status Problems::ToStatus() const {
   if (problems_.empty()) return absl::OkStatus();
   std::vector<std::string> lines;
   for (const Problem& problem : problems_) {
-    if (problem.origins.empty()) {
+    if (problem.origins.front().empty()) {
       lines.push_back(problem.text);
     } else {
       lines.push_back(fmt::format("{}: {}", fmt::join(problem.origins, ", "),

@@ -12,8 +12,8 @@ namespace conclave::server {
 
 class Problems {
  public:
-  // `origin` is the setting as the user knows it: "--name", or "--name (from ETCD_NAME)". Nothing
-  // is added if `status` is OK.
+  // `origin` is the setting as the user knows it: "--name", or "--name (from ETCD_NAME)". It is
+  // empty if the message names the setting itself. Nothing is added if `status` is OK.
   void Add(const std::string& origin, const absl::Status& status);
   // The same, where several settings with this problem share `of_all`: "--a, --b and --c: of_all".
   void AddAlike(const std::string& origin, const absl::Status& status, const std::string& of_all);
@@ -23,7 +23,7 @@ class Problems {
 
  private:
   struct Problem {
-    std::vector<std::string> origins;  // empty: `text` is all
+    std::vector<std::string> origins;  // at least one
     std::string text;                  // of one origin
     std::string of_all;                // of several; empty: there can only be one
   };

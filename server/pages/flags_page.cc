@@ -2,11 +2,12 @@
 
 #include <array>
 #include <string_view>
-#include <type_traits>
 #include <utility>
 #include <variant>
+#include <vector>
 
 #include "fmt/format.h"
+#include "fmt/ranges.h"
 #include "server/config/feature_gates.h"
 #include "server/config/flags.h"
 
@@ -18,10 +19,8 @@ constexpr std::string_view kBegin =
     "This page lists every flag of `conclave`. The last column says how etcd 3.7 differs, and is "
     "empty if etcd behaves the same.\n"
     "You can set a flag on the command line, in an `ETCD_*` environment variable or in a "
-    "configuration file:\n"
-    "see [starting a cluster](../operations/production.md).\n\n"
-    "This page is generated from the server's flag table. To regenerate it, run:\n\n"
-    "    CONCLAVE_UPDATE_PAGES=1 build/release/bin/pages_test\n";
+    "[configuration file](#configuration-file-keys).\n"
+    "`pages_test` generates this page from the server's flag table.\n";
 
 constexpr std::array<std::pair<FlagGroup, std::string_view>, 10> kSections = {{
     {FlagGroup::kMember, "Member"},
@@ -49,60 +48,53 @@ std::string Escaped(std::string_view text) {
   return escaped;
 }
 
-struct Row {
-  std::string value;  // the default
-  std::string does;
-};
-
 std::string Code(std::string_view text) { return text.empty() ? "" : fmt::format("`{}`", text); }
 
-Row RowOf(const Flag& flag) {
-  const std::string value = Code(FlagText(flag, ServerConfig{}));
-  return std::visit(
-      [&](const auto& to) -> Row {
-        using To = std::decay_t<decltype(to)>;
-        if constexpr (std::is_same_v<To, NoEffect>) {
-          return {"", fmt::format("Accepted, but has no effect: {}.", to.why)};
-        } else if constexpr (std::is_same_v<To, AlwaysDone>) {
-          return {value, fmt::format("Accepted, but changes nothing: {}.", to.what)};
-        } else if constexpr (std::is_same_v<To, OnlyDefault>) {
-          return {value, "Only the default value is accepted."};
-        } else if constexpr (std::is_same_v<To, FeatureGates>) {
-          return {value, fmt::format("{} [All gates](#feature-gates).", flag.help)};
-        } else {
-          return {value, Escaped(flag.help)};
-        }
-      },
-      flag.target);
+template <typename... Targets>
+bool TargetsOneOf(const Flag& flag) {
+  return (std::holds_alternative<Targets>(flag.target) || ...);
 }
 
 std::string Section(FlagGroup group, std::string_view title) {
-  std::string text = fmt::format(
-      "\n## {}\n\n"
-      "| Flag | Default | Description | Difference in etcd |\n"
-      "|---|---|---|---|\n",
-      title);
+  std::string rows;
   for (const Flag& flag : AllFlags()) {
-    if (flag.group != group) continue;
-    const Row row = RowOf(flag);
-    text +=
-        fmt::format("| `--{}` | {} | {} | {} |\n", flag.name, row.value, row.does, flag.differs);
+    if (flag.group != group || TargetsOneOf<NoEffect, AlwaysDone, OnlyDefault>(flag)) continue;
+    rows += fmt::format("| `--{}` | {} | {} | {} |\n", flag.name,
+                        Code(FlagText(flag, ServerConfig{})), Escaped(flag.help), flag.differs);
   }
-  return text;
+  if (rows.empty()) return "";
+  return fmt::format(
+      "\n## {}\n\n| Flag | Default | Description | Difference in etcd |\n|---|---|---|---|\n{}",
+      title, rows);
 }
 
-std::string GatesSection() {
-  std::string text =
-      "\n## Feature gates\n\n"
-      "Conclave accepts the feature gates of etcd 3.7.\n\n"
-      "| Gate | Effect when enabled |\n"
-      "|---|---|\n";
-  for (const FeatureGate& gate : AllFeatureGates()) {
-    text += fmt::format(
-        "| `{}` | {} |\n", gate.name,
-        gate.why_moot.empty() ? "as in etcd" : fmt::format("changes nothing: {}", gate.why_moot));
+// Returns the names as a sentence, with the only accepted value where there is one.
+template <typename Target>
+std::string NamesOf() {
+  std::vector<std::string> names;
+  for (const Flag& flag : AllFlags()) {
+    if (!TargetsOneOf<Target>(flag)) continue;
+    const std::string value = TargetsOneOf<OnlyDefault>(flag) ? FlagText(flag, ServerConfig{}) : "";
+    names.push_back(fmt::format("`--{}{}{}`", flag.name, value.empty() ? "" : "=", value));
   }
-  return text;
+  return fmt::format("{}.\n", fmt::join(names, ", "));
+}
+
+std::string WithoutEffectSection() {
+  std::vector<std::string> effective;
+  std::vector<std::string> moot;
+  for (const FeatureGate& gate : AllFeatureGates()) {
+    (gate.why_moot.empty() ? effective : moot).push_back(Code(gate.name));
+  }
+  return fmt::format(
+      "\n## Flags without effect\n\n"
+      "These etcd flags are ignored, with a warning that gives the reason:\n{}\n"
+      "These ask for what Conclave always does, and cannot disable it:\n{}\n"
+      "These accept only the value shown, or an empty one if none is shown:\n{}"
+      "\n## Feature gates\n\n"
+      "These gates work as in etcd: {}.\nThe others change nothing: {}.\n",
+      NamesOf<NoEffect>(), NamesOf<AlwaysDone>(), NamesOf<OnlyDefault>(),
+      fmt::join(effective, ", "), fmt::join(moot, ", "));
 }
 
 std::string KeysSection() {
@@ -112,12 +104,19 @@ std::string KeysSection() {
       "exceptions. A dot separates a section from its key.\n\n"
       "| Flag | Key |\n"
       "|---|---|\n";
+  std::vector<std::string> without_key;
   for (const Flag& flag : AllFlags()) {
     const std::string_view key = flag.YamlKey();
     if (flag.group == FlagGroup::kRetired || key == flag.name) continue;
-    text += fmt::format("| `--{}` | {} |\n", flag.name, key.empty() ? "none" : Code(key));
+    if (key.empty()) {
+      without_key.push_back(fmt::format("`--{}`", flag.name));
+    } else if (!TargetsOneOf<NoEffect, AlwaysDone, OnlyDefault>(flag)) {
+      text += fmt::format("| `--{}` | `{}` |\n", flag.name, key);
+    }
   }
-  return text;
+  return text +
+         fmt::format("\nFlags without effect have etcd's keys. These flags have no key: {}.\n",
+                     fmt::join(without_key, ", "));
 }
 
 }  // namespace
@@ -125,7 +124,7 @@ std::string KeysSection() {
 std::string FlagsPage() {
   std::string text(kBegin);
   for (const auto& [group, title] : kSections) text += Section(group, title);
-  return text + GatesSection() + KeysSection();
+  return text + WithoutEffectSection() + KeysSection();
 }
 
 }  // namespace conclave::server

@@ -22,25 +22,20 @@ namespace {
 
 constexpr std::string_view kBegin =
     "# Metrics\n\n"
-    "This page lists the Prometheus metrics at `/metrics`, on the client URLs and on "
+    "A member serves these Prometheus metrics at `/metrics`, on its client URLs and on "
     "`--listen-metrics-urls`.\n"
-    "See [monitoring](../operations/troubleshooting.md#monitoring) for the dashboard, the alerts "
-    "and the health checks.\n\n"
-    "This page is generated from the server's metric definitions. To regenerate it, run:\n\n"
-    "    CONCLAVE_UPDATE_PAGES=1 build/release/bin/pages_test\n";
+    "A name that ends in `_total` is a counter and any other a gauge, unless its description "
+    "begins with a type. Labels are in braces.\n\n"
+    "This page is generated from the programs. See also "
+    "[the dashboard and alerts](../operations/monitoring.md).\n";
 
-bool IsOwn(const MetricFamily& family) { return family.name.starts_with("conclave_"); }
-
-std::string Section(std::string_view title, const std::vector<MetricFamily>& families, bool own) {
-  std::string text = fmt::format(
-      "\n## {}\n\n"
-      "| Metric | Type | Labels | Description |\n"
-      "|---|---|---|---|\n",
-      title);
+std::string Section(std::string_view title, const std::vector<MetricFamily>& families) {
+  std::string text = fmt::format("\n## {}\n\n| Metric | Description |\n|---|---|\n", title);
   for (const MetricFamily& family : families) {
-    if (IsOwn(family) != own) continue;
-    text += fmt::format("| `{}` | {} | {} | {} |\n", family.name, family.kind,
-                        fmt::join(family.labels, ", "), family.help);
+    const bool is_implied = family.kind == (family.name.ends_with("_total") ? "counter" : "gauge");
+    const std::string labels = fmt::format("{{{}}}", fmt::join(family.labels, ","));
+    text += fmt::format("| `{}{}` | {}{} |\n", family.name, family.labels.empty() ? "" : labels,
+                        is_implied ? "" : fmt::format("({}) ", family.kind), family.help);
   }
   return text;
 }
@@ -79,9 +74,13 @@ std::vector<MetricFamily> AllMetricFamilies() {
 }
 
 std::string MetricsPage() {
-  const std::vector<MetricFamily> families = AllMetricFamilies();
-  return std::string(kBegin) + Section("Conclave metrics", families, true) +
-         Section("etcd-compatible metrics", families, false);
+  std::vector<MetricFamily> own;
+  std::vector<MetricFamily> etcd;
+  for (const MetricFamily& family : AllMetricFamilies()) {
+    (family.name.starts_with("conclave_") ? own : etcd).push_back(family);
+  }
+  return std::string(kBegin) + Section("Conclave metrics", own) +
+         Section("etcd-compatible metrics", etcd);
 }
 
 }  // namespace conclave::server

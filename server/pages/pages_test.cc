@@ -15,14 +15,18 @@
 namespace conclave::server {
 namespace {
 
-void CompareOrWrite(const std::string& name, const std::string& page) {
+void CompareOrWrite(const std::string& name, std::string page) {
   const std::filesystem::path path = SourcePath("docs/reference/" + name);
+  std::stringstream written;
+  written << std::ifstream(path).rdbuf();
+  // server/backup/agent/metrics_test.cc generates this last section.
+  if (const size_t agent = written.str().find("\n## Backup agent\n"); agent != std::string::npos) {
+    page += written.str().substr(agent);
+  }
   if (std::getenv("CONCLAVE_UPDATE_PAGES") != nullptr) {
     std::ofstream(path) << page;
     return;
   }
-  std::stringstream written;
-  written << std::ifstream(path).rdbuf();
   EXPECT_EQ(written.str(), page) << "docs/reference/" << name
                                  << " is not current; this writes it anew:\n"
                                  << "    CONCLAVE_UPDATE_PAGES=1 build/release/bin/pages_test";

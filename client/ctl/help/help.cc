@@ -6,6 +6,7 @@
 #include <memory>
 
 #include <CLI/CLI.hpp>
+#include "base/help.h"
 #include "client/ctl/choose_command.h"
 #include "client/ctl/help/option_help.h"
 #include "client/ctl/help/topics.h"
@@ -71,12 +72,16 @@ std::string HelpColumns(const HelpRows& rows) {
     if (own_line) text += "  " + name + "\n";
     text += fmt::format("  {:<{}}  {}\n", own_line ? std::string() : name, width, description);
   }
-  return text;
+  return WrapHelp(text);
 }
 
 std::string ToolHelp(const std::vector<CommandEntry>& commands) {
   std::string text =
       "Works with a Conclave or etcd cluster from the command line.\n\n"
+      "Examples:\n"
+      "  conclavectl status --endpoints db1:2379,db2:2379,db3:2379\n"
+      "  conclavectl put greeting hello\n"
+      "  conclavectl get greeting\n\n"
       "Usage:\n  conclavectl <command> [flags] [arguments]\n";
   for (const HelpSection& section : HelpSections()) {
     text += fmt::format("\n{}:\n", section.title);
@@ -87,12 +92,9 @@ std::string ToolHelp(const std::vector<CommandEntry>& commands) {
     }
   }
   return text +
-         "\nExamples:\n"
-         "  conclavectl status --endpoints db1:2379,db2:2379,db3:2379\n"
-         "  conclavectl put greeting hello\n"
-         "  conclavectl get greeting\n\n"
-         "Run `conclavectl <command> --help` for the flags and examples of a command.\n"
-         "Run `conclavectl options` for the global flags, such as --endpoints and --user.\n";
+         "\nRun `conclavectl <command> --help` for the flags and examples of a command.\n"
+         "Run `conclavectl options` for the global flags, such as --endpoints and --user.\n" +
+         std::string(kManualNote);
 }
 
 std::string GroupHelp(const std::vector<CommandEntry>& commands, std::string_view group) {
@@ -117,6 +119,9 @@ std::string CommandHelp(const std::vector<CommandEntry>& commands, const Command
   }
   if (const HelpRows flags = FlagRows(command); !flags.empty()) {
     text += "\nFlags:\n" + HelpColumns(flags);
+  }
+  if (const std::string_view details = DetailsOf(command.name); !details.empty()) {
+    text += fmt::format("\nDetails:{}", details);
   }
   if (const HelpRows related = SubcommandRows(commands, command.name); !related.empty()) {
     text += "\nSee also:\n" + HelpColumns(related);

@@ -25,7 +25,7 @@ std::string HelpColumns(const HelpRows& rows);
 std::string ToolHelp(const std::vector<CommandEntry>& commands);
 // Returns the list of the commands in `group`.
 std::string GroupHelp(const std::vector<CommandEntry>& commands, std::string_view group);
-// Returns the usage, examples and flags of `command`, which is one of `commands`.
+// Returns the usage, examples, flags and details of `command`, which is one of `commands`.
 std::string CommandHelp(const std::vector<CommandEntry>& commands, const CommandEntry& command);
 
 }  // namespace conclave::ctl

@@ -4,10 +4,15 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <cstdlib>
+#include <fstream>
 #include <set>
+#include <sstream>
 
 #include <CLI/CLI.hpp>
+#include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
+#include "base/source_path.h"
 #include "client/ctl/choose_command.h"
 #include "client/ctl/completion/shell_line.h"
 #include "client/ctl/help/topics.h"
@@ -76,6 +81,47 @@ TEST(HelpTest, SectionsListEveryCommandOnce) {
   }
   const std::vector<std::string> lines = absl::StrSplit(ToolHelp(commands), '\n');
   for (const std::string& line : lines) EXPECT_LE(line.size(), 80U) << line;
+}
+
+TEST(HelpTest, EveryCommandsHelpFitsIn100Columns) {
+  const std::vector<CommandEntry> commands = AllCommands();
+  for (const CommandEntry& command : commands) {
+    const std::vector<std::string> lines = absl::StrSplit(
+        CommandHelp(commands, command) + GroupHelp(commands, GroupOf(command.name)), '\n');
+    for (const std::string& line : lines) EXPECT_LE(line.size(), 100U) << line;
+  }
+}
+
+// Returns the table of all commands, in the order of --help.
+std::string CommandTable() {
+  const std::vector<CommandEntry> commands = AllCommands();
+  std::string table = "| Command | Summary |\n|---|---|\n";
+  for (const HelpSection& section : HelpSections()) {
+    for (const HelpTopic& topic : section.topics) {
+      for (const CommandEntry& command : commands) {
+        if (GroupOf(command.name) != topic.name) continue;
+        table += "| `" + std::string(command.name) + (command.words.empty() ? "" : " ") +
+                 absl::StrReplaceAll(std::string(command.words), {{"|", "\\|"}}) + "` | " +
+                 std::string(command.summary) + " |\n";
+      }
+    }
+  }
+  return table;
+}
+
+TEST(HelpTest, TheReferenceEndsWithAllCommands) {
+  const std::string path = SourcePath("docs/reference/conclavectl.md");
+  std::stringstream file;
+  file << std::ifstream(path).rdbuf();
+  const std::string page = file.str();
+  const std::size_t table = page.find("| Command | Summary |");
+  ASSERT_NE(table, std::string::npos);
+  if (std::getenv("CONCLAVE_UPDATE_PAGES") != nullptr) {
+    std::ofstream(path) << page.substr(0, table) << CommandTable();
+    return;
+  }
+  EXPECT_EQ(page.substr(table), CommandTable())
+      << "To regenerate the table, run: CONCLAVE_UPDATE_PAGES=1 build/release/bin/ctl_test";
 }
 
 TEST(HelpTest, SuggestsTheCommandForATypo) {

@@ -164,6 +164,74 @@ constexpr std::pair<std::string_view, std::string_view> kCommandExamples[] = {
     {"version", "conclavectl version"},
 };
 
+constexpr std::pair<std::string_view, std::string_view> kCommandDetails[] = {
+    {"undelete", R"(
+  Prints restore, overwrite or skip for each key that differs. With --from, --rev defaults to that
+  member's newest revision. The keys get new revisions, in transactions of up to 128 keys or 1 MiB.
+  A key gets its old lease, and is skipped if that has ended. A ZooKeeper tree is skipped. So are
+  the keys of locks, elections and semaphores, even with --no-lease: their owners may have released
+  them. This covers keys that end in / and their lease's ID in hex, --hold-at-least, the RWMutex and
+  double barrier of etcd's Go recipes, and the elections of npm's etcd3. Barriers, queue items and
+  locks that are one key with a name of your choice are restored, so check with --dry-run.
+  The exit status is 1 if no key was restored, or would be with --dry-run, or if a value is too
+  large for a transaction, which --overwrite avoids. The command also stops with status 1 before
+  it would cause a compaction of --rev, normally at 90% of the quota. Other clients can still cause
+  one, so save a snapshot. You can repeat a command that stopped or was interrupted.
+)"},
+    {"txn", R"(
+  The input has three sections, each followed by an empty line: comparisons, success operations
+  and failure operations. A comparison is value, version, create, mod or lease of a key, then
+  =, !=, < or > between spaces. The operations are get, put and del with their flags:
+    printf '%s\n' 'mod("a") > "0"' '' 'put a "next one"' 'get a' '' 'put a 1' '' | conclavectl txn
+)"},
+    {"make-mirror", R"(
+  Copies the keys, and then every change, in order and in whole revisions. Prints the number of
+  changes every 30 s. Leases are not mirrored, but `migrate` copies them.
+  Either cluster may be down for any time. If the source compacts changes that were not copied,
+  the mirror copies all keys again and removes its copies of deleted keys. Other keys stay.
+  --rev skips the initial copy, so such a mirror misses those deletions for an earlier run's keys.
+  If either cluster has a ZooKeeper tree, keys that begin with zk. or zk/ are left out. To copy
+  the data of znodes as ordinary keys, use --prefix zk/app/ --dest-prefix app/.
+)"},
+    {"status", R"(
+  Lists the members and the findings of `doctor`, and tests the quorum with a linearizable read.
+  It needs no quorum and no permissions. With etcd or an earlier release, it checks only endpoints,
+  quorum, members, alarms, lag and quotas. A member is unreachable if it does not answer this
+  machine within --command-timeout (2s), at --endpoints or at its advertised client URL.
+  docs/reference/conclavectl.md lists the health states and their exit statuses.
+  --require-restored exits with status 1 if the cluster has a quorum and a revision below a billion.
+  --bootstrap-from and --recover continue at or above that. `cluster raise-revision` can reach it.
+)"},
+    {"top", R"(
+  DELAY is the latency of the status request, SYNC the mean duration of a WAL fsync, and LAG the
+  number of log entries not yet applied. Rates need /metrics on the client port. Press q to exit.
+)"},
+    {"cluster status", R"(
+  Prints one member's view, also without a quorum, and exits with status 0 if that member answers.
+    voter             counts for the quorum
+    joining           was added as a voter, and gets its vote when it has caught up
+    replica, learner  receives the data, but does not vote
+    spare             has no data, and waits for a vacancy
+    waiting           has no data, and waits for the reason shown
+    blocked           cannot take part, even as a spare, until you correct the reason shown
+  Nodes with the last three roles have no ID, and stay listed for 10 s after they stop.
+)"},
+    {"cluster resize", R"(
+  Commits the size, and then removes surplus voters one by one: by default those that are down, and
+  then the last names (db10 before db9). It needs a quorum, and with authentication the root role.
+  If it is interrupted, the new size stays, so repeat the command.
+  --require-healthy waits until every remaining voter is up and has a leader, the running voters
+  are connected to each other, and no vacant seat leaves fewer than three voters.
+)"},
+    {"completion", R"(
+  The Debian package and `cmake --install` set this up. Otherwise add a line to the shell's profile:
+    bash, zsh   source <(conclavectl completion bash), or zsh after compinit
+    fish        conclavectl completion fish | source
+    PowerShell  conclavectl completion powershell | Out-String | Invoke-Expression
+  Keys and names are completed from the store, with at most 200 keys and a timeout of 1.2 s.
+)"},
+};
+
 }  // namespace
 
 std::vector<HelpSection> HelpSections() {
@@ -222,6 +290,13 @@ std::vector<std::string_view> ExamplesOf(std::string_view command) {
     if (name == command) examples.push_back(example);
   }
   return examples;
+}
+
+std::string_view DetailsOf(std::string_view command) {
+  for (const auto& [name, details] : kCommandDetails) {
+    if (name == command) return details;
+  }
+  return "";
 }
 
 }  // namespace conclave::ctl

@@ -1,5 +1,5 @@
-// The sections of the top-level help, and the examples of every command. help_test.cc checks both
-// against the list of commands. Pure functions.
+// The sections of the top-level help, and the examples and details of commands. help_test.cc checks
+// them against the list of commands. Pure functions.
 #pragma once
 
 #include <string_view>
@@ -22,5 +22,9 @@ std::vector<HelpSection> HelpSections();
 
 // Returns the shell command lines that show how to use `command`, such as "lease grant".
 std::vector<std::string_view> ExamplesOf(std::string_view command);
+
+// Returns the rules of `command` that its flags do not explain, as indented lines after a line
+// break. Most commands have none.
+std::string_view DetailsOf(std::string_view command);
 
 }  // namespace conclave::ctl

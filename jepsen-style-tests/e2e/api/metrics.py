@@ -97,7 +97,7 @@ def configurations(member: Member) -> None:
 def documented(member: Member) -> None:
     """Every series is on the page, also those that only a whole server has."""
     with open(REPOSITORY / "docs/reference/metrics.md", encoding="utf-8") as page:
-        listed = set(re.findall(r"^\| `(\w+)` \|", page.read(), re.MULTILINE))
+        listed = set(re.findall(r"^\| `(\w+)(?:\{[\w,]+\})?` \|", page.read(), re.MULTILINE))
     served = set(re.findall(r"^# TYPE (\w+) ", exchange(member.http_connection(), "/metrics")[1], re.MULTILINE))
     if missing := served - listed:
         sys.exit(f"metrics: server/pages/metrics_page.cc does not know {', '.join(sorted(missing))}")

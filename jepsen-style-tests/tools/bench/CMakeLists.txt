@@ -5,7 +5,7 @@ conclave_library(conclave_bench
     bench_options.cc bench_page.cc bench_report.cc bench_workload.cc first_calls.cc keepalive_load.cc measurement.cc verify_workload.cc
     cleanup.cc zookeeper_load.cc
   APART watch_load.cc
-  DEPS conclave_load CLI11::CLI11 nlohmann_json::nlohmann_json fmt::fmt)
+  DEPS conclave_help conclave_load CLI11::CLI11 nlohmann_json::nlohmann_json fmt::fmt)
 conclave_program(conclave-bench
   SOURCES bench_main.cc
   DEPS conclave_bench)

@@ -6,12 +6,18 @@
 #include <string>
 
 #include "absl/strings/str_join.h"
+#include "base/help.h"
 #include "client/ctl/help/option_help.h"
 #include "client/transport/endpoint.h"
 #include "conclave/options.h"
 
 namespace conclave::client {
 namespace {
+
+constexpr char kIntroduction[] =
+    "Measures a cluster that serves etcd's v3 API or ZooKeeper's protocol.\n\n"
+    "Examples:\n"
+    "  conclave-bench --endpoints db1:2379,db2:2379,db3:2379 --op put --clients 64 --cleanup\n\n";
 
 // Longer than any key that a client should use, shorter than what a request may be.
 constexpr std::size_t kKeySizeMax = 64 * 1024;
@@ -183,8 +189,8 @@ absl::StatusOr<BenchOptions> ParseBenchOptions(int argc, const char* const* argv
   double call_timeout_s = 10;
   double duration_s = 10;
   double warm_up_s = 1;
-  CLI::App app("Measures a cluster that serves etcd's v3 API or ZooKeeper's protocol.",
-               "conclave-bench");
+  CLI::App app("", "conclave-bench");
+  app.set_version_flag("--version", VersionOutput("conclave-bench"));
   AddOptions(app, options);
   app.add_option("--timeout", call_timeout_s, "timeout of a call in seconds")
       ->check(CLI::Range(0.001, 1e6));
@@ -194,7 +200,9 @@ absl::StatusOr<BenchOptions> ParseBenchOptions(int argc, const char* const* argv
   try {
     app.parse(argc, argv);
   } catch (const CLI::CallForHelp&) {
-    return absl::CancelledError(app.help());
+    return absl::CancelledError(WrapHelp(kIntroduction + app.help()).append(kManualNote));
+  } catch (const CLI::CallForVersion& version) {
+    return absl::CancelledError(version.what());
   } catch (const CLI::ParseError& error) {
     return absl::InvalidArgumentError(error.what());
   }

@@ -59,7 +59,7 @@ struct BenchOptions {
   std::string page;  // where an HTML page is written; empty: none
 };
 
-// Reads the command line. Cancelled with the help text when that was asked for; InvalidArgument
+// Reads the command line. Cancelled with the help or the version if asked for; InvalidArgument
 // with one line that says what is wrong.
 absl::StatusOr<BenchOptions> ParseBenchOptions(int argc, const char* const* argv);
 

@@ -3,6 +3,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "absl/strings/str_replace.h"
+
 namespace conclave::client {
 namespace {
 
@@ -104,8 +106,9 @@ TEST(BenchOptionsTest, HelpIsNotAnError) {
   const std::string help(options.status().message());
   EXPECT_THAT(help, testing::HasSubstr("--outstanding"));
   EXPECT_THAT(help, testing::HasSubstr("calls in flight: 1 to 100000; default 64"));
-  EXPECT_THAT(help, testing::HasSubstr("keepalive, mixed, put, range, sign-in, txn, verify, watch, "
-                                       "zk-create, zk-get, zk-set; default put"));
+  EXPECT_THAT(absl::StrReplaceAll(help, {{"\n" + std::string(32, ' '), " "}}),
+              testing::HasSubstr("keepalive, mixed, put, range, sign-in, txn, verify, watch, "
+                                 "zk-create, zk-get, zk-set; default put"));
   EXPECT_THAT(help, testing::HasSubstr("--sequential  "));
   for (const char* jargon : {"ENUM", "UINT", "INT in", "->", "{", "["}) {
     EXPECT_THAT(help.substr(help.find("Options:")), testing::Not(testing::HasSubstr(jargon)));

@@ -10,6 +10,7 @@ import traceback
 from typing import Any, NoReturn, Sequence
 
 from cluster import MemberFailed
+from cluster.help import HelpParser
 
 from chaos import judge_command, junit, output, security, trial_command
 from chaos.catalogue import GALLERY, gallery, scenarios, title_of
@@ -30,13 +31,21 @@ from chaos.worker import Finished
 TROUBLE, INTERRUPTED = 3, 130  # beside those of output.py
 SETUP_S = 3.0  # what a run takes beside its schedule, roughly
 
+INTRODUCTION = """\
+Injects faults into a cluster under load, and checks its guarantees.
+
+Examples:
+  conclave-chaos run --time 30s --report run.html  test a local cluster, and write a report
+  conclave-chaos run --scenario service.yaml       test your own service
+"""
 EPILOG = """\
-Exit status: 0 all checks passed, 1 a check found a violation, 2 the result is undecided, 3 the run could not be carried out.
+Exit status: 0 all checks passed, 1 a check found a violation, 2 the result is undecided,
+3 the run could not be carried out.
 docs/reference/fault-injection.md explains faults, workloads and scenarios.
 """
 
 
-class Parser(argparse.ArgumentParser):
+class Parser(HelpParser):
     """Whose errors are trouble: 2 means something else here."""
 
     def error(self, message: str) -> NoReturn:
@@ -46,12 +55,8 @@ class Parser(argparse.ArgumentParser):
 
 def parser() -> argparse.ArgumentParser:
     """Defaults are None: a scenario may have others."""
-    top = Parser(
-        prog="conclave-chaos",
-        description="Injects faults into a cluster under load, and checks its guarantees.",
-        epilog=EPILOG,
-        formatter_class=argparse.RawDescriptionHelpFormatter,
-    )
+    top = Parser(prog="conclave-chaos", epilog=EPILOG, formatter_class=argparse.RawDescriptionHelpFormatter)
+    top.introduction = INTRODUCTION
     commands = top.add_subparsers(dest="do", required=True, metavar="COMMAND")
     run = commands.add_parser(
         "run", help="run workloads under faults and check the results", epilog=EPILOG, formatter_class=argparse.RawDescriptionHelpFormatter

@@ -17,6 +17,7 @@ from cluster.cluster import Cluster
 from cluster.control import ALL_OTHERS, COMMANDS, ONE_WAY, OTHERS, Command
 from cluster.control_socket import END, Server, ask, running_clusters
 from cluster.guard import VARIABLE
+from cluster.help import HelpParser
 from cluster.member import MemberFailed
 from cluster.named_clients import addresses
 from cluster.production import ProductionCluster
@@ -31,13 +32,18 @@ SYS_PIDFD_OPEN = 434  # on both x86-64 and arm64
 # What `env` and others end with when it is not the command that failed.
 FAILED_ITSELF, NOT_EXECUTABLE, NOT_FOUND = 125, 126, 127
 
-EPILOG = """examples:
-  conclave-cluster run -- ctest                      run the tests on a temporary cluster of three members
-  conclave-cluster run --server etcd -- sh           open a shell with a temporary etcd cluster
-  conclave-cluster run --production -- ctest         run the tests with mutual TLS, authentication and a replica
-  eval "$(conclave-cluster start)"                   start a cluster that runs until `conclave-cluster stop`
+INTRODUCTION = """\
+Runs a local cluster of real servers for your tests, and injects faults.
+
+Examples:
+  conclave-cluster run -- ctest                    run the tests on a cluster of three members
+  conclave-cluster run --server etcd -- sh         open a shell with a temporary etcd cluster
+  conclave-cluster run --production -- ctest       add mutual TLS, authentication and a replica
+  eval "$(conclave-cluster start)"                 start a cluster that runs until `stop`
   conclave-cluster cut leader; conclave-cluster heal
-  (eval "$(conclave-cluster client a)"; ./worker)    run a client that `conclave-cluster cut-off a` can cut off
+  (eval "$(conclave-cluster client a)"; ./worker)  run a client that `cut-off a` can cut off
+"""
+EPILOG = """\
 Member commands find the cluster automatically inside `run`, or if only one cluster is running.
 A member is m0, m1, ..., leader, follower or, with --production, replica."""
 
@@ -255,7 +261,7 @@ def _add_cluster_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--keep", action="store_true", help="keep the data and logs, and print their directory")
 
 
-def _add_fault(commands: "argparse._SubParsersAction[argparse.ArgumentParser]", do: str, command: Command) -> None:
+def _add_fault(commands: "argparse._SubParsersAction[HelpParser]", do: str, command: Command) -> None:
     name = do.replace("_", "-")
     short = name.removesuffix("s") if name.endswith("-clients") else name
     parser = commands.add_parser(short, help=command.does, description=command.does, aliases=[name] if name != short else [])
@@ -284,7 +290,8 @@ def _checked(parse: Callable[[str], object]) -> Callable[[str], object]:
 
 
 def _parser() -> argparse.ArgumentParser:
-    parser = argparse.ArgumentParser(prog=NAME, description=__doc__.partition(": ")[2], epilog=EPILOG, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser = HelpParser(prog=NAME, epilog=EPILOG, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.introduction = INTRODUCTION
     commands = parser.add_subparsers(required=True, metavar="COMMAND")
     run = commands.add_parser("run", help="runs a command with a temporary cluster, and exits with its status")
     run.set_defaults(act=_run)

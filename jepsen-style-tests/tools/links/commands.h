@@ -1,4 +1,4 @@
-// What conclave-links is told, one JSON object a line, and what it answers. Tests only; on the
+// What conclave-links is told, one JSON object a line, and what it answers. On the
 // relay's lane.
 //
 // {"do":"add","member":"m0","clients":[P,Q],"peers":[R,S]}

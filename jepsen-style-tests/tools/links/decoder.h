@@ -1,6 +1,6 @@
 // Finds the requests and their answers in the bytes of a client connection. A decoder only reads:
 // input that it cannot decode makes the request or the whole connection opaque, which means that it
-// yields no events. Its memory is bounded. Tests only.
+// yields no events. Its memory is bounded.
 #pragma once
 
 #include <cstddef>

@@ -1,5 +1,5 @@
 // The meaning of etcd's messages for a Call. `method` is a gRPC path such as
-// "/etcdserverpb.KV/Put", and messages are in protobuf's encoding. Pure functions. Tests only.
+// "/etcdserverpb.KV/Put", and messages are in protobuf's encoding. Pure functions.
 #pragma once
 
 #include <optional>

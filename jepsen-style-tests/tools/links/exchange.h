@@ -1,5 +1,5 @@
 // One HTTP request with its response, in either version of HTTP. Cuts both bodies into gRPC
-// messages or JSON objects, and pairs requests with answers in order. Tests only.
+// messages or JSON objects, and pairs requests with answers in order.
 #pragma once
 
 #include <cstddef>

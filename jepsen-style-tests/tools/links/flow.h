@@ -1,6 +1,6 @@
 // One direction of a relayed connection: takes bytes from one socket and gives them to another one,
 // in order and whole, when the link between the two lets them arrive. The end of the input and a
-// reset travel the same way. Its owner watches the sockets. Tests only; on its loop's lane.
+// reset travel the same way. Its owner watches the sockets. On its loop's lane.
 #pragma once
 
 #include <cstddef>

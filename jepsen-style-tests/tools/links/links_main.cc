@@ -9,14 +9,25 @@
 #include <thread>
 #include <utility>
 
+#include "base/help.h"
 #include "base/net/descriptors.h"
 #include "base/net/event_loop.h"
 #include "base/posix_clock.h"
 #include "jepsen-style-tests/tools/links/commands.h"
 #include "jepsen-style-tests/tools/links/relay.h"
 
-int main() {
+constexpr char kHelp[] = R"(Relays the connections of a test cluster, and injects network faults.
+
+Examples:
+  echo '{"do":"heal"}' | conclave-links
+
+conclave-cluster and conclave-chaos start this program. It answers one JSON command per line of
+its standard input, and exits when the input ends. The commands may change between releases.
+)";
+
+int main(int argc, char** argv) {
   using namespace conclave;
+  if (argc > 1 && AnswerHelpOrVersion(argv[1], "conclave-links", kHelp)) return 0;
   server::RaiseDescriptorLimit();
   std::signal(SIGPIPE, SIG_IGN);  // OpenSSL writes to sockets without MSG_NOSIGNAL
   PosixClock clock;

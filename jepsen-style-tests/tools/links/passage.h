@@ -1,5 +1,5 @@
 // A connection that passes the relay: one socket to who dialled, one to who was wanted, and what
-// flows between them both ways. Tests only; on its loop's lane.
+// flows between them both ways. On its loop's lane.
 #pragma once
 
 #include <array>

@@ -1,5 +1,5 @@
 // A nonblocking TCP socket of the relay, which may carry TLS, and the ways to break its
-// connection. Tests only; on the relay's lane.
+// connection. On the relay's lane.
 #pragma once
 
 #include <sys/types.h>

@@ -1,5 +1,5 @@
 // Finds out which process dialled: all members know one address of each other, so only the kernel
-// can tell who is at the other end of a connection. Tests only. Reads /proc, for processes of the
+// can tell who is at the other end of a connection. Reads /proc, for processes of the
 // same user; any lane.
 #pragma once
 

@@ -1,6 +1,6 @@
 // Terminates a program's TLS connection at the relay, so that its requests can be decoded. The
 // relay presents the member's certificate to the program and the program's certificate to the
-// member. It checks neither, because both ends still do. Tests only; on the relay's lane.
+// member. It checks neither, because both ends still do. On the relay's lane.
 #pragma once
 
 #include <openssl/ssl.h>  // tidy: allow(third-party) the relay terminates TLS

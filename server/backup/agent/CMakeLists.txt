@@ -13,8 +13,10 @@ conclave_test(backup_test SOURCES agent_test.cc folder_store_test.cc s3_settings
   DEPS conclave_backup_archive SLOW_UNDER_TSAN)
 conclave_long_test(backup_storage_faults PROGRAM backup_test FILTER "*TheAgentRecovers*" SCALE 6)
 
+conclave_library(conclave_backup_metrics SOURCES metrics.cc DEPS conclave_net absl::statusor absl::strings fmt::fmt)
+conclave_test(backup_metrics_test SOURCES metrics_test.cc DEPS conclave_backup_metrics conclave_source_path ONE_THREAD)
 conclave_library(conclave_backup_commands
-  SOURCES archive_commands.cc cluster_source.cc invocation.cc metrics.cc run_command.cc
-  DEPS conclave_backup_archive conclave_client_library conclave_ctl_common conclave_net absl::cleanup
+  SOURCES archive_commands.cc cluster_source.cc invocation.cc run_command.cc
+  DEPS conclave_backup_archive conclave_backup_metrics conclave_client_library conclave_ctl_common conclave_net absl::cleanup
   OWN nlohmann_json::nlohmann_json)
-conclave_program(conclave-backup SOURCES backup_main.cc DEPS conclave_backup_commands conclave_net)
+conclave_program(conclave-backup SOURCES backup_main.cc DEPS conclave_backup_commands conclave_help conclave_net)

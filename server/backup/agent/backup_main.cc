@@ -12,6 +12,7 @@
 #include <vector>
 
 #include <CLI/CLI.hpp>
+#include "base/help.h"
 #include "base/net/descriptors.h"
 #include "client/ctl/context_file.h"
 #include "client/ctl/run_tool.h"
@@ -21,6 +22,17 @@
 
 namespace conclave::backup {
 namespace {
+
+constexpr char kHelp[] = R"(Backs up a cluster continuously, and restores it to a point in time.
+
+Examples:
+  conclave-backup run --to s3://bucket/prod --keep 30d
+  conclave-backup restore s3://bucket/prod --data-dir restored.etcd
+
+Usage: conclave-backup run|list|verify|restore [flags] [URL]
+
+`conclavectl backup` starts this program. `conclavectl backup COMMAND --help` lists the flags.
+)";
 
 std::atomic<bool> stop_requested = false;
 std::atomic<int64_t> first_signal_ms = 0;
@@ -120,6 +132,10 @@ int RunCommand(const std::string& command, const std::vector<std::string>& argum
 }  // namespace conclave::backup
 
 int main(int argc, char** argv) {
+  for (int i = 1; i < std::min(argc, 3); ++i) {
+    if (conclave::AnswerHelpOrVersion(argv[i], "conclave-backup", conclave::backup::kHelp))
+      return 0;
+  }
   conclave::core::CaptureGrpcLog();
   try {
     return conclave::backup::RunCommand(argc > 1 ? argv[1] : "",

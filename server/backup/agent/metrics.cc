@@ -64,7 +64,7 @@ std::string MetricsPage(const Agent& agent, int64_t started_ms) {
   };
   add("start_timestamp_seconds", started_ms / 1000, "The time at which the agent started.");
   add("restorable_timestamp_seconds", static_cast<double>(status.restorable_ms) / 1000,
-      "The newest time that the archive can restore.");
+      "The newest time that the archive can restore. It also advances in an idle cluster.");
   add("snapshot_timestamp_seconds", status.snapshot_ms / 1000, "The time of the newest snapshot.");
   add("verified_timestamp_seconds", status.verified_ms / 1000,
       "The time of the newest snapshot that has passed verification.");

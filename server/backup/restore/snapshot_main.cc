@@ -1,19 +1,6 @@
 // conclave-snapshot: reads a snapshot file. conclavectl starts it for its commands of the same
 // names, so that whoever only talks to a cluster needs no store (decision 20).
-//
-//   conclave-snapshot status FILE [--skip-hash-check]  prints what the file holds, as JSON
-//   conclave-snapshot restore FILE [--FLAG=X]...       makes the data directory of a new member
-//   conclave-snapshot import-zookeeper DIR --output FILE [--log-dir DIR] [--allow-data-loss]
-//                     [--quota-backend-bytes N]        converts ZooKeeper's files to a snapshot
-//   conclave-snapshot export-zookeeper FILE --output DIR
-//                                                      converts a snapshot to ZooKeeper's files
-//   conclave-snapshot convert-zoo-cfg FILE [--myid N] [--advertise-host HOST]
-//                                                      prints the server's settings for a zoo.cfg
-//   conclave-snapshot salvage DIR --output FILE [--wal-dir DIR]
-//                                                      saves what is readable of a corrupt member
-//
-// An input FILE may be compressed with gzip. "-" is standard input.
-// Errors are one line on standard error. Exit status: 0 done, 1 failed, 128 wrong arguments.
+// Errors are one line on standard error.
 #include <fmt/format.h>
 
 #include <cerrno>
@@ -33,6 +20,7 @@
 #include <vector>
 
 #include "absl/strings/numbers.h"
+#include "base/help.h"
 #include "base/net/descriptors.h"
 #include "base/posix_file_system.h"
 #include "base/posix_progress_line.h"
@@ -55,6 +43,25 @@ namespace {
 
 constexpr int kFailed = 1;
 constexpr int kWrongArguments = 128;
+
+constexpr std::string_view kHelp = R"(Verifies, restores and converts snapshot files.
+
+Examples:
+  conclave-snapshot status backup.db
+  conclave-snapshot restore backup.db --data-dir=restored.etcd
+
+Commands:
+  status FILE [--skip-hash-check]     prints what the file holds, as JSON
+  restore FILE [--FLAG=VALUE]...      creates the data directory of a new member
+  salvage DIR --output FILE           saves the readable data of a corrupt member
+  import-zookeeper DIR --output FILE  converts ZooKeeper's files to a snapshot
+  export-zookeeper FILE --output DIR  converts a snapshot to ZooKeeper's files
+  convert-zoo-cfg FILE                prints the server's settings for a zoo.cfg
+
+`conclavectl snapshot` starts this program. `conclavectl snapshot COMMAND --help` lists the flags.
+A snapshot FILE may be compressed with gzip, and "-" is standard input.
+Exit status: 0 on success, 1 on failure, 128 for invalid arguments.
+)";
 
 int Fail(const absl::Status& status, int exit_status = kFailed) {
   fmt::print(stderr, "Error: {}\n", MessageOf(status));
@@ -340,6 +347,7 @@ int SalvageMember(const std::vector<std::string>& arguments) {
 }
 
 int Main(const std::vector<std::string>& arguments) {
+  if (!arguments.empty() && AnswerHelpOrVersion(arguments[0], "conclave-snapshot", kHelp)) return 0;
   if (arguments.size() == 2 && arguments[0] == "status") {
     return PrintStatus(arguments[1], DigestCheck::kRequiredOfSnapshots);
   }

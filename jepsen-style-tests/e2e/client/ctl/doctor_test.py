@@ -20,6 +20,7 @@ from unittest import mock
 from cluster import HANG_LIMIT_S, Authority, Binary, Cluster, Member, ProductionCluster, Tls, wait_until
 from cluster.ports import reserve_ports
 from cluster.status import status_of
+from e2e import REPOSITORY
 from e2e.support import rpc
 from e2e.support.corruption import SHORT_LOG
 from e2e.support.ctl import ToolTest, take_identity, tool_environment
@@ -89,6 +90,13 @@ class DoctorTest(ToolTest):
 
 
 class MembersTest(DoctorTest):
+    def test_the_reference_lists_every_check(self) -> None:
+        page = (REPOSITORY / "docs/reference/diagnostics.md").read_text(encoding="utf-8")
+        table = page.partition("| Check | Reports |")[2].partition("\n\n")[0]
+        listed = [name for cell in re.findall(r"^\| (.+?) \|", table, re.MULTILINE) for name in re.findall(r"`(.+?)`", cell)]
+        self.cluster()
+        self.assertCountEqual(self.expect("ok", {}), listed)
+
     def test_endpoint_health_names_a_rate_limit(self) -> None:
         limits = pathlib.Path(self.directory, "limits.json")
         limits.write_text(json.dumps({"limits": [{"per": "all", "methods": ["KV/Range"], "requests": "1/h"}]}))

@@ -34,7 +34,7 @@ from e2e.support.s3_mock import Mock
 from e2e.support.settings import BIN, CTL, SERVER, TIMING
 
 UNUSED_ENDPOINT = f"127.0.0.1:{reserve_ports(1)[0].number}"
-COMPLETION_LIMIT_S = 1.2  # docs/reference/conclavectl.md
+COMPLETION_LIMIT_S = 1.2  # conclavectl completion --help
 PROCESS_START_S = 0.1  # the limit counts from main()
 
 # Stands in for conclavectl on the shells' PATH. Completion prints no candidates when its 0.7 s for a call to the store are

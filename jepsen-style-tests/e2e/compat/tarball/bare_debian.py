@@ -71,7 +71,7 @@ def programs_start_with_the_oldest_glibc(tarball: pathlib.Path, folder: pathlib.
     for program in PROGRAMS:
         command = [loader, "--library-path", loader.parent, root / "bin" / program, "--help"]
         done = subprocess.run(command, env={"LD_BIND_NOW": "1"}, capture_output=True, text=True, timeout=HANG_LIMIT_S, check=False)
-        assert done.returncode == 0 or "see conclavectl" in done.stderr, done  # its helper programs have no help of their own
+        assert done.returncode == 0, done
     shutil.copy(f"/usr/lib/{platform.machine()}-linux-gnu/libstdc++.so.6", root / LIBRARIES)
     with unittest.TestCase().assertRaisesRegex(ReleaseError, r"libstdc\+\+.so.6 needs GLIBC_2.36"):
         check_symbol_versions(root, OLDEST_GLIBC)

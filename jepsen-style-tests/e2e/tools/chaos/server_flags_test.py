@@ -28,10 +28,10 @@ class ServerFlagsTest(unittest.TestCase):
         return f"--scenario={path}"
 
     def test_shows_the_servers_message_for_a_flag_that_it_rejects(self) -> None:
-        self._assert_rejected("\n  conclave: --nope: unknown flag", "--flag=--nope", "--flag=--snapshot-count=1000")
+        self._assert_rejected("\n  conclave: unknown flag --nope", "--flag=--nope", "--flag=--snapshot-count=1000")
 
     def test_passes_the_flags_of_a_scenario(self) -> None:
-        self._assert_rejected("--nope: unknown flag", self._scenario("[--nope]"))
+        self._assert_rejected("unknown flag --nope", self._scenario("[--nope]"))
 
     def test_rejects_malformed_flags(self) -> None:
         self._assert_rejected("invalid server flag 'snapshot-count=1'", "--flag=snapshot-count=1")

@@ -19,8 +19,10 @@
 #include <vector>
 
 #include "base/co.h"
+#include "base/help.h"
 #include "base/posix_executor.h"
 #include "base/text.h"
+#include "client/ctl/help/option_help.h"
 #include "jepsen-style-tests/tools/chaos/clients/compare.h"
 #include "jepsen-style-tests/tools/chaos/clients/history_file.h"
 #include "jepsen-style-tests/tools/chaos/clients/judge.h"
@@ -169,9 +171,8 @@ int Main(int argc, char** argv) {
   bool compare = false;
   std::string directory;
 
-  CLI::App app{
-      "Runs workloads on an etcd v3 cluster and checks their history. \"finish\" on standard input "
-      "stops the load and starts the checks; \"abort\" or the end of the input exits at once."};
+  CLI::App app("", "conclave-chaos-clients");
+  app.formatter(std::make_shared<client::OptionHelp>());
   app.add_option("--endpoints", options.endpoints, "the members, host:port,...")->delimiter(',');
   app.add_option("--zookeeper-endpoints", listeners,
                  "the members' ZooKeeper listeners, in the same order; adds the workload zookeeper")
@@ -193,6 +194,13 @@ int Main(int argc, char** argv) {
   for (CLI::Option* other : app.get_options()) {
     if (other != judges && other != app.get_help_ptr()) judges->excludes(other);
   }
+  const std::string help =
+      "Runs workloads on an etcd v3 cluster, and checks their history.\n\nExamples:\n"
+      "  (sleep 10; echo finish; cat) | conclave-chaos-clients --endpoints 127.0.0.1:2379\n\n" +
+      app.help() +
+      "conclave-chaos starts this program. \"finish\" on standard input stops the load and starts "
+      "the checks. \"abort\" or the end of the input exits at once.\n";
+  if (argc > 1 && AnswerHelpOrVersion(argv[1], app.get_name(), help)) return 0;
   try {
     app.parse(argc, argv);
   } catch (const CLI::ParseError& error) {

@@ -9,6 +9,10 @@
 
 #include <services.h>
 
+#ifndef GALLERY_VERSION  // in a copy that is built outside the project
+#define GALLERY_VERSION "unknown"
+#endif
+
 namespace {
 
 std::string Variable(const char* name) {
@@ -41,11 +45,21 @@ int main(int argc, char** argv) {
       {"read-modify-write", gallery::ReadModifyWrite},
       {"registers-once", gallery::RegistersOnce},
       {"unfenced-write", gallery::UnfencedWrite}};
-  const auto service = services.find(argc == 2 ? argv[1] : "");
+  const std::string argument = argc == 2 ? argv[1] : "";
+  if (argument == "--version") {
+    std::cout << "conclave-gallery version: " GALLERY_VERSION "\n";
+    return 0;
+  }
+  const auto service = services.find(argument);
   if (service == services.end() || Variable("CONCLAVE_ENDPOINTS").empty()) {
-    std::cerr << "Run these services with conclave-chaos run --scenario NAME:\n";
-    for (const auto& [name, run] : services) std::cerr << "  " << name << "\n";
-    return 2;
+    const bool is_help = argument == "--help" || argument == "-h";
+    std::ostream& out = is_help ? std::cout : std::cerr;
+    out << "Runs a C++ service with a classic mistake, for conclave-chaos.\n\nExamples:\n";
+    for (const auto& [name, run] : services) {
+      out << "  conclave-chaos run --scenario " << name << "\n";
+    }
+    out << "\nThe manual is in share/doc/conclave/docs below the prefix, such as /usr.\n";
+    return is_help ? 0 : 2;
   }
   const std::string name = Variable("CONCLAVE_PROGRAM");
   const bool fixed = Variable("FIXED") == "1";
