@@ -246,8 +246,8 @@ class ContinuousBackupTest(unittest.TestCase):
         for rule in rules:
             names = set(re.findall(r"conclave_backup_(\w+)", rule["expr"]))
             self.assertTrue(names and names <= metrics.keys(), rule)
-        page = (REPOSITORY / "docs/reference/backup.md").read_text()
-        self.assertEqual([name for name in metrics if f"`{name}`" not in page], [])
+        page = (REPOSITORY / "docs/reference/metrics.md").read_text()
+        self.assertEqual([name for name in metrics if f"`conclave_backup_{name}`" not in page], [])
 
     def test_needs_the_role_root(self):
         add_users(self.cluster)
