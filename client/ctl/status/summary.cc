@@ -6,7 +6,6 @@
 #include <cmath>
 #include <functional>
 
-#include "client/ctl/roster/removal_plan.h"
 #include "client/ctl/status/local_diagnosis.h"
 
 namespace conclave::ctl {
@@ -70,8 +69,6 @@ std::string ServerVersionOf(const MemberSample& member) {
 
 ClusterSummary Summarize(const doctor::Observations& seen) {
   ClusterSummary summary{.view = Compare({}, seen.members)};
-  std::ranges::stable_sort(summary.view.members, NaturalLess,
-                           [](const MemberView& member) { return DisplayName(member.sample); });
   const bool is_known = summary.view.answering > 0;
   if (!is_known) summary.health = ClusterHealth::kUnknown;
   for (const health::Alarm& alarm : AlarmsOf(seen))

@@ -8,6 +8,7 @@
 
 #include "absl/strings/ascii.h"
 #include "client/ctl/go_text.h"
+#include "client/ctl/roster/removal_plan.h"
 #include "client/ctl/status/summary.h"
 #include "client/ctl/terminal_text.h"
 
@@ -42,7 +43,10 @@ std::string UsageText(const StoreUsage& usage) {
 std::string MemberTable(const ClusterSummary& summary) {
   std::vector<std::vector<std::string>> rows{
       {"MEMBER", "ROLE", "ADDRESS", "VERSION", "LAG", "STORE"}};
-  for (const MemberView& member : summary.view.members) {
+  std::vector<MemberView> members = summary.view.members;  // JSON keeps the order of the list
+  std::ranges::stable_sort(members, NaturalLess,
+                           [](const MemberView& member) { return DisplayName(member.sample); });
+  for (const MemberView& member : members) {
     const MemberSample& sample = member.sample;
     const bool catches_up =
         !sample.status && doctor::FindCatchUp(summary.catch_ups, sample.id) != nullptr;

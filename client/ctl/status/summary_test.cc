@@ -33,13 +33,13 @@ TEST(SummaryTest, HealthyClusterHasNoProblems) {
   ExpectVerdict(HealthyFacts(), ClusterHealth::kHealthy, "");
 }
 
-TEST(SummaryTest, SortsTheMembersByName) {
+TEST(SummaryTest, SortsTheMembersByNameOnlyInTheTable) {
   doctor::Observations facts = HealthyFacts();
   facts.members[0].name = "m10";
-  std::vector<std::string> names;
   const ClusterSummary summary = Summarize(facts);
-  for (const MemberView& member : summary.view.members) names.push_back(member.sample.name);
-  EXPECT_EQ(names, (std::vector<std::string>{"m2", "m3", "m10"}));
+  EXPECT_THAT(SummaryText(summary), testing::ContainsRegex("\nm2 .*\nm3 .*\nm10 "));
+  EXPECT_THAT(SummaryJson(summary),
+              testing::ContainsRegex(R"("name":"m10".*"name":"m2".*"name":"m3")"));
 }
 
 TEST(DoctorReportTest, SaysThatAnEarlierReleaseDoesNotCheckElections) {
