@@ -4,6 +4,17 @@
 # The checkout's layout keeps the links whole, and the paths that messages and alerts cite. Only one Debian package can own these files.
 install(FILES README.md CHANGELOG.md CONTRIBUTING.md TYPE DOC COMPONENT tools)
 install(DIRECTORY docs TYPE DOC COMPONENT tools)
+# The users' pages link to these. The test packaging_help finds one that is missing.
+foreach(linked IN ITEMS
+    client/c client/examples client/include kvstore/proto/config_check.proto kvstore/proto/rollout.proto packaging/THIRD-PARTY-NOTICES
+    packaging/helm/examples packaging/helm/rules raft/core/golden raft/example raft/include)
+  cmake_path(GET linked PARENT_PATH parent)
+  if(IS_DIRECTORY "${PROJECT_SOURCE_DIR}/${linked}")
+    install(DIRECTORY ${linked} DESTINATION "${CMAKE_INSTALL_DOCDIR}/${parent}" COMPONENT tools PATTERN build EXCLUDE)
+  else()
+    install(FILES ${linked} DESTINATION "${CMAKE_INSTALL_DOCDIR}/${parent}" COMPONENT tools)
+  endif()
+endforeach()
 
 if(NOT TARGET conclavectl)
   return()

@@ -262,9 +262,13 @@ def way_help(build: str, folder: str) -> None:
     for page in re.findall(r"docs/[\w/-]+\.md", "\n".join(texts)):
         assert (manual / page).is_file(), f"{page} is cited, but not installed"
     for path in (manual / "README.md", manual / "CHANGELOG.md", *manual.glob("docs/**/*.md")):
-        for link in re.findall(r"\]\(([\w./-]+\.(?:md|png|svg))[#)]", path.read_text(encoding="utf-8")):
+        is_for_contributors = path.parent.name in ("internals", "decisions") or path.name == "architecture.md"
+        for link in re.findall(r"\]\(([\w./-]+)[#)]", path.read_text(encoding="utf-8")):
             target = (path.parent / link).resolve()
-            assert target.is_file() or not target.is_relative_to((manual / "docs").resolve()), f"{path} links to {link}, which is not installed"
+            needs_checkout = is_for_contributors and not target.is_relative_to((manual / "docs").resolve())
+            assert target.exists() or needs_checkout, f"{path} links to {link}, which is not installed"
+    for words in (("conclave-snapshot", "status"), ("conclave-backup", "run", "--to", "archive")):
+        assert "Examples:" in run(str(prefix / "bin" / words[0]), *words[1:], "--help", timeout_s=RUN_MAX_S), words
 
 
 def check_postinst(folder: str, package: str, script: str, unit: str) -> None:

@@ -132,9 +132,12 @@ int RunCommand(const std::string& command, const std::vector<std::string>& argum
 }  // namespace conclave::backup
 
 int main(int argc, char** argv) {
-  for (int i = 1; i < std::min(argc, 3); ++i) {
-    if (conclave::AnswerHelpOrVersion(argv[i], "conclave-backup", conclave::backup::kHelp))
+  for (int i = 1; i < argc; ++i) {
+    // A later -h could be the value of a flag, such as a password.
+    if (i > 2 && std::string_view(argv[i]) != "--help") continue;
+    if (conclave::AnswerHelpOrVersion(argv[i], "conclave-backup", conclave::backup::kHelp)) {
       return 0;
+    }
   }
   conclave::core::CaptureGrpcLog();
   try {

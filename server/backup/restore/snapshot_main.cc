@@ -347,7 +347,11 @@ int SalvageMember(const std::vector<std::string>& arguments) {
 }
 
 int Main(const std::vector<std::string>& arguments) {
-  if (!arguments.empty() && AnswerHelpOrVersion(arguments[0], "conclave-snapshot", kHelp)) return 0;
+  for (const std::string& argument : arguments) {
+    // A later -h could be the name of a file.
+    if (&argument != &arguments.front() && argument != "--help") continue;
+    if (AnswerHelpOrVersion(argument, "conclave-snapshot", kHelp)) return 0;
+  }
   if (arguments.size() == 2 && arguments[0] == "status") {
     return PrintStatus(arguments[1], DigestCheck::kRequiredOfSnapshots);
   }
