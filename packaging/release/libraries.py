@@ -4,6 +4,7 @@ import dataclasses
 import json
 import os
 import pathlib
+import platform
 import re
 import shutil
 import sys
@@ -13,6 +14,7 @@ from collections.abc import Iterable
 from release.commands import ReleaseError, run
 
 OLDEST_GLIBC = "2.34"  # of RHEL 9 and Amazon Linux 2023
+DEBIAN_LIBRARIES = pathlib.Path(f"/usr/lib/{platform.machine()}-linux-gnu")
 # Debian's builds of these libraries need a newer glibc, so they come from conda-forge.
 REPLACEMENTS = {"libstdc++.so.6": "libstdcxx=12.4.0", "libgcc_s.so.1": "libgcc=12.4.0", "libcrypt.so.1": "libxcrypt1=4.4.36"}
 
@@ -30,6 +32,8 @@ class Library:
 def loaded_by(programs: Iterable[pathlib.Path]) -> dict[str, pathlib.Path]:
     """Returns the file of each library that the programs load at startup, by its name. Raises ReleaseError if a library or a symbol is missing."""
     listing = run("ldd", "--function-relocs", *programs, LD_LIBRARY_PATH="", LD_PRELOAD="", LC_ALL="C")
+    if newer := set(re.findall(r"version `(\S+)' not found", listing)):
+        raise ReleaseError(f"the programs need {', '.join(sorted(newer))}, which the libraries lack; build with Debian's compiler")
     if missing := set(re.findall(r"\S+(?= => not found)|(?<=undefined symbol: )\w+", listing)):
         raise ReleaseError(f"cannot find {', '.join(sorted(missing))}; run scripts/install-deps")
     return {name: pathlib.Path(path).resolve() for name, path in re.findall(r"(\S+) => (.+) \(0x", listing)}
@@ -73,9 +77,14 @@ def replacement(library: Library, prefix: pathlib.Path) -> Library:
 
 def to_bundle(programs: Iterable[pathlib.Path]) -> list[Library]:
     """Returns the libraries of the programs, except those of glibc, which must match the machine's loader. Raises ReleaseError."""
-    libraries = [describe(name, path) for name, path in sorted(loaded_by(programs).items())]
+    loaded = loaded_by(programs)
+    can_replace = shutil.which("micromamba") is not None
+    if can_replace:
+        # Only Debian's notices of these are needed. The loaded files may belong to a newer GCC that is in no package.
+        loaded |= {name: DEBIAN_LIBRARIES / name for name in loaded.keys() & REPLACEMENTS.keys()}
+    libraries = [describe(name, path) for name, path in sorted(loaded.items())]
     libraries = [library for library in libraries if not library.source.startswith("glibc=")]
-    if not shutil.which("micromamba"):
+    if not can_replace:
         print(f"release: micromamba is missing, so the programs need glibc {glibc_version()} instead of {OLDEST_GLIBC}", file=sys.stderr)
         return libraries
     with tempfile.TemporaryDirectory(prefix="conclave-libraries-") as scratch:

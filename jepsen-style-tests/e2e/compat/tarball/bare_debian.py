@@ -72,7 +72,11 @@ def programs_start_with_the_oldest_glibc(tarball: pathlib.Path, folder: pathlib.
         command = [loader, "--library-path", loader.parent, root / "bin" / program, "--help"]
         done = subprocess.run(command, env={"LD_BIND_NOW": "1"}, capture_output=True, text=True, timeout=HANG_LIMIT_S, check=False)
         assert done.returncode == 0, done
-    shutil.copy(f"/usr/lib/{platform.machine()}-linux-gnu/libstdc++.so.6", root / LIBRARIES)
+    # The link libstdc++.so.6 may lead to a newer GCC's file instead.
+    (debians,) = re.findall(
+        r"^/usr/lib/.*/libstdc\+\+\.so\.6[.\d]+$", subprocess.check_output(["dpkg-query", "--listfiles", "libstdc++6"], text=True), re.MULTILINE
+    )
+    shutil.copy(debians, root / LIBRARIES / "libstdc++.so.6")
     with unittest.TestCase().assertRaisesRegex(ReleaseError, r"libstdc\+\+.so.6 needs GLIBC_2.36"):
         check_symbol_versions(root, OLDEST_GLIBC)
 
