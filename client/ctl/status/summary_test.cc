@@ -1,6 +1,7 @@
 // The verdict of `conclavectl status` for states that are slow to produce with real members.
 #include "client/ctl/status/summary.h"
 
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 namespace conclave::ctl {
