@@ -3,6 +3,7 @@
 python3 -m e2e config_apply [TEST ...]
 """
 
+import base64
 import json
 import os
 import pathlib
@@ -14,17 +15,23 @@ from e2e.support.settings import SERVER
 from e2e.support.tool import read_until
 
 AT_ONCE = ("--stages", "50", "--bake", "0s", "--force")
+BACKGROUND_KEYS = (b"config.seen/", b"config.conductor/", b"conclave.rollout/")
 
 
 class FolderTest(commands_test.StoreTest):
     def apply(self, *words, **options):
         return self.config("apply", str(self.folder / "git"), *words, **options)
 
+    def settled_pairs(self):
+        """Returns all pairs with their revisions, except those that readers and rollout controllers write in the background."""
+        pairs = json.loads(self.tool.run("get", "--prefix", "", "-w", "json")).get("kvs", [])
+        return [pair for pair in pairs if not base64.b64decode(pair["key"]).startswith(BACKGROUND_KEYS)]
+
     def refused(self, *words):
         """Returns the error without the diff, and checks that nothing is written."""
-        before = self.revision()
+        before = self.settled_pairs()
         said = self.apply(*words, status=1)
-        self.assertEqual(self.revision(), before)
+        self.assertEqual(self.settled_pairs(), before)
         return said[said.index("Error: ") :]
 
     def kept(self, *words):
