@@ -4,9 +4,11 @@ import argparse
 import contextlib
 import dataclasses
 import io
+import os
 import sys
 import time
 import traceback
+from collections.abc import Iterable, Iterator
 from typing import Any, NoReturn, Sequence
 
 from cluster import MemberFailed
@@ -200,29 +202,39 @@ def run(arguments: argparse.Namespace) -> int:
     return status
 
 
-def print_schedule(arguments: argparse.Namespace) -> int:
-    settings = Settings(arguments)
-    print(settings.drawn().to_text(indent=1))
+def print_all(lines: Iterable[str]) -> int:
+    """Prints the lines. A reader that stops early, such as `head`, is no error."""
+    try:
+        print("\n".join(lines), flush=True)
+    except BrokenPipeError:
+        os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())  # Python flushes again when it exits
     return output.PASSED
+
+
+def print_schedule(arguments: argparse.Namespace) -> int:
+    return print_all([Settings(arguments).drawn().to_text(indent=1)])
+
+
+def lists() -> Iterator[str]:
+    yield "faults:"
+    for kind in KINDS.values():
+        yield f"  {kind.name:20} {kind.does}"
+    yield "workloads:"
+    for workload in (*workloads_of(find_clients()), ZOOKEEPER):
+        yield f"  {workload}"
+    yield "properties of scenarios:"
+    for name, wanted in PROPERTIES.items():
+        yield f"  {name:15} {(wanted.__doc__ or '').splitlines()[0]}"
+    yield "scenarios:"
+    for name, path in scenarios().items():
+        yield f"  {name:15} {title_of(path)}"
+    yield f"scenarios of services with a classic mistake, which --env FIXED=1 corrects (sources in {GALLERY}):"
+    for name, path in gallery().items():
+        yield f"  {name:26} {title_of(path)}"
 
 
 def print_lists(_: argparse.Namespace) -> int:
-    print("faults:")
-    for kind in KINDS.values():
-        print(f"  {kind.name:20} {kind.does}")
-    print("workloads:")
-    for workload in (*workloads_of(find_clients()), ZOOKEEPER):
-        print(f"  {workload}")
-    print("properties of scenarios:")
-    for name, wanted in PROPERTIES.items():
-        print(f"  {name:15} {(wanted.__doc__ or '').splitlines()[0]}")
-    print("scenarios:")
-    for name, path in scenarios().items():
-        print(f"  {name:15} {title_of(path)}")
-    print(f"scenarios of services with a classic mistake, which --env FIXED=1 corrects (sources in {GALLERY}):")
-    for name, path in gallery().items():
-        print(f"  {name:26} {title_of(path)}")
-    return output.PASSED
+    return print_all(lists())
 
 
 COMMANDS = {"run": run, "judge": judge_command.run, "schedule": print_schedule, "list": print_lists}

@@ -240,6 +240,12 @@ class CommandTest(unittest.TestCase):
                 self.assertEqual(status, 0, said)
                 self.assertIn(f"{option} ", said)
 
+    def test_a_reader_that_stops_early_is_no_error(self) -> None:
+        reader, writer = os.pipe()
+        os.close(reader)
+        with open(writer, "w", encoding="utf-8") as pipe, contextlib.redirect_stdout(pipe):
+            self.assertEqual(command.print_all(["a line"]), 0)
+
     def test_says_what_is_wrong(self) -> None:
         with tempfile.NamedTemporaryFile("w", suffix=".py") as empty:
             for words, reason in (
