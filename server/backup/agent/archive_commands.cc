@@ -392,7 +392,8 @@ int RestoreArchive(const Invocation& invocation) {
         RestoreToFile(invocation, workspace, member, target, bump, flags.output);
     RecordInArchive(invocation, file);
     if (flags.report.empty()) {
-      fmt::print("Wrote {} with {}\n", flags.output, file.content);
+      // The content ends with the file's revision, which `--bootstrap-from` raises again.
+      fmt::print("Wrote {} with {} or higher\n", flags.output, file.content);
     } else {
       ReportLine(invocation, "Archive: " + file.content);
     }

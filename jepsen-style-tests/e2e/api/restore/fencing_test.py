@@ -300,7 +300,7 @@ class SeparateMembersTest(unittest.TestCase):
             self.expect_equal_stores_at_a_higher_revision()
 
         written = backup("restore", self.archive, "--output", os.path.join(self.cluster.directory, "restored.db"))
-        self.revision = int(re.findall(r"continues at revision (\d+)", written)[0])
+        self.revision = int(re.findall(r"continues at revision (\d+) or higher", written)[0])
         for member in reversed(members):
             self.restore(member)
         (advice,) = re.findall(r"--bump-revision=\d+", self.restore(members[1]))
