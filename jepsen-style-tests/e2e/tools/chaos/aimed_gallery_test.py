@@ -63,7 +63,7 @@ class GalleryTest(unittest.TestCase):
 
     def test_lock_without_lease(self):
         # The twin's check of one leader passes only if a replaced holder comes back, which needs the pause.
-        self.check_pair("lock-without-lease", "the service returns", depose("pause-program"), depose("kill-program", at_s=3))
+        self.check_pair("lock-without-lease", "one leader at a time", depose("pause-program"), depose("kill-program", at_s=3))
 
     def test_no_compaction_recovery(self):
         self.check_pair(
@@ -80,7 +80,9 @@ class GalleryTest(unittest.TestCase):
         self.check_pair("read-modify-write", "no lost update", fault("pause-program", "counter-1"))
 
     def test_registers_once(self):
-        self.check_pair("registers-once", "all copies agree", fault("cut-program", "node-1", past_lease=True))
+        # The twin's check of the registry passes only if it has seen a killed copy's key expire.
+        cut, kill = fault("cut-program", "node-1", past_lease=True), fault("kill-program", "node-2", at_s=4, past_lease=True)
+        self.check_pair("registers-once", "all copies agree", cut, kill)
 
     def test_unfenced_write(self):
         # A pause shows the mistake only if it begins between the leader's check and its write, as most do.
