@@ -87,10 +87,15 @@ class Normaliser:
         # of the clock and use them all; those above are of the member's id, and may be few or none.
         text = re.sub(r"(?<![\w-])(?=[0-9a-f]*[a-f])[0-9a-f]{12,16}\b",
                       lambda match: self._symbol(int(match.group(), 16)), text)
-        return re.sub(r"\b[1-9]\d{14,19}\b", lambda match: self._symbol(int(match.group())), text)
+        # A random hexadecimal ID can lack letters, so the symbol holds for both readings of the digits.
+        return re.sub(r"\b(?:[1-9]\d{14,19}|0(?!0{4})\d{15})\b",
+                      lambda match: self._symbol(int(match.group()), int(match.group(), 16)), text)
 
-    def _symbol(self, number: int) -> str:
-        return self._symbols.setdefault(number, f"<id{len(self._symbols) + 1}>")
+    def _symbol(self, *readings: int) -> str:
+        known = (self._symbols[number] for number in readings if number in self._symbols)
+        symbol = next(known, f"<id{len(set(self._symbols.values())) + 1}>")
+        self._symbols.update(dict.fromkeys(readings, symbol))
+        return symbol
 
 
 def readable(value, field: str = ""):

@@ -37,6 +37,12 @@ class NormaliserTest(unittest.TestCase):
             self.normaliser.forget()
             self.assertEqual(self.normaliser.text(f"m/{number:x}\n{number}"), "m/<id1>\n<id1>")
 
+    def test_a_hexadecimal_id_without_letters_is_one_symbol(self):
+        for number in (0x4718220361775016, 0x0718220361775016):
+            for text in (f"{number:016x} {number} {number + 1}", f"{number} {number:016x} {number + 1}"):
+                self.normaliser.forget()
+                self.assertEqual(self.normaliser.text(text), "<id1> <id1> <id2>")
+
     def test_the_padding_of_short_ids_goes(self):
         normaliser = Normaliser({"a2202b70d305": "<cluster>"})
         self.assertEqual(normaliser.text("Member  5a2202b70d30501 removed from cluster     a2202b70d305"),
