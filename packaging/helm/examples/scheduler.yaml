@@ -20,6 +20,7 @@ spec:
           command: [conclavectl, elect, run, --fast-failover, scheduler, --]
           args: [sh, -c, 'echo "$HOSTNAME leads"; exec sleep infinity']
           env: &env
+            # In production, list the members from `helm get notes conclave`. The Service can take longer than the TTL to drop one that is cut off.
             - {name: ETCDCTL_ENDPOINTS, value: "https://conclave:2379"}
             - {name: ETCDCTL_CERTS_DIR, value: /certs}
           volumeMounts: &mounts
