@@ -171,18 +171,27 @@ class BitRotTest(ListenerTest):
             self.await_repairs(each, 1)
             self.assertEqual(pairs_of(each), LARGE | SMALL)
 
-    def test_a_corrupt_leader_survives_sending_a_snapshot(self):
+    def fetch_from_corrupt_leader(self, value, garbage):
+        """Replaces a follower's store while the leader's copy of the value is corrupt. Returns that leader once all members have all data."""
         self.fill(3)
         leader, (lost, _) = self.cluster.leader(), self.cluster.followers()
-        corrupt(leader, LARGE[b"large/007"])
-        corrupt(leader, SMALL[b"small/130"], bytes(512))
+        corrupt(leader, value, garbage)
         lost.kill()
         shutil.rmtree(f"{lost.data_dir}/member/db")
         lost.start()
-        self.await_repairs(leader, 2)
+        self.await_repairs(leader, 1)
         for member in self.members:
             member.wait_healthy()
             self.assertEqual(pairs_of(member), LARGE | SMALL)
+        return leader
+
+    def test_a_leader_repairs_a_value_while_it_sends_a_snapshot(self):
+        leader = self.fetch_from_corrupt_leader(LARGE[b"large/007"], b"rot")
+        self.assertFalse(said(leader, "cannot repair the store in place"))
+
+    def test_a_leader_that_cannot_send_a_snapshot_replaces_its_store(self):
+        leader = self.fetch_from_corrupt_leader(SMALL[b"small/130"], bytes(512))
+        self.assertTrue(said(leader, "cannot repair the store in place"))
 
     def test_a_lost_table_sector_fails_lists_until_the_store_is_replaced(self) -> None:
         self.fill(3)
