@@ -181,6 +181,7 @@ def main(options: argparse.Namespace) -> None:
     seen: collections.Counter[str] = collections.Counter()
     with Cluster(Binary.of(SERVER), steady=True) as cluster:
         for seed in range(options.first_seed, options.first_seed + options.seeds):
+            print(f"seed {seed}", flush=True)  # a timeout must leave the seed in the output
             with tempfile.TemporaryDirectory() as folder:
                 run = Run(Tool(CTL, cluster, pathlib.Path(folder)), seed, seen)
                 try:
