@@ -7,6 +7,7 @@ with Reference(debian_class_path()) as zookeeper:    # or maven_class_path()
 import contextlib
 import os
 import pathlib
+import platform
 import re
 import shutil
 import subprocess
@@ -24,7 +25,8 @@ from e2e.support.zookeeper.wire import LONG_TIMEOUT_MS, four_letters
 DEBIAN_JARS = ("/usr/share/java/zookeeper.jar", "/usr/share/java/slf4j-simple.jar")
 JAVA = ("java", "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn")
 # TTL nodes and the limits of the session timeout are as in Conclave. No test cuts the reference's power, so it need not sync.
-PROPERTIES = {"zookeeper.extendedTypesEnabled": "true", "zookeeper.forceSync": "no"}
+# Only Debian's own JDK searches the folder with Snappy's native library.
+PROPERTIES = {"zookeeper.extendedTypesEnabled": "true", "zookeeper.forceSync": "no", "java.library.path": f"/usr/lib/{platform.machine()}-linux-gnu/jni"}
 SETTINGS = {
     "tickTime": 1000,
     "maxSessionTimeout": LONG_TIMEOUT_MS,
@@ -125,7 +127,11 @@ class Reference:
 
     def wait_serving(self) -> None:
         """Blocks until the server serves clients. Raises TimeoutError, or AssertionError if it has exited."""
-        wait_until(self._serves, self.start_limit_s, "ZooKeeper to serve", every_s=0.2)
+        try:
+            wait_until(self._serves, self.start_limit_s, "ZooKeeper to serve", every_s=0.2)
+        except TimeoutError as error:
+            error.add_note(f"the end of its log:\n{self.log_tail()}")
+            raise
 
     def _serves(self) -> bool:
         assert self._process is not None and self._process.poll() is None, f"ZooKeeper has exited:\n{self.log_tail()}"
