@@ -167,22 +167,43 @@ void Takeover::AskForLeadership(const Trial& trial, const HealthAnswers& answers
       "{} of the last {} pings to leader {} were late, and the links between the other members are "
       "faster: asking for the leadership; check the network of that member",
       trial.leader_link.late_pings, trial.leader_link.pings, HexId(leader)));
-  replaced_until_[leader] = parts_.executor->Now() + kReplacedFor * parts_.election_timeout;
+  NoteReplaced(leader);
   SIM_REACHED("stages.takeover.requested");
   parts_.health->AskForLeadership(leader, trial.role.term, parts_.election_timeout);
-  // A transfer would time out behind a long queue. A follower with a shorter log cannot win.
+  // The request or the transfer would time out behind a long queue. Only the longest log can win.
   if (trial.leader_link.current < parts_.election_timeout) return;
+  raft::NodeId candidate = parts_.member;
+  raft::LogIndex longest = parts_.core->last_index();
   for (const auto& [peer, answer] : answers) {
     if (answer.report.has_value() && answer.report->can_lead &&
-        answer.report->last_index > parts_.core->last_index()) {
-      return;
+        answer.report->last_index > longest) {
+      candidate = peer;
+      longest = answer.report->last_index;
     }
   }
+  if (candidate == parts_.member) return Campaign();
+  SIM_REACHED("stages.takeover.passed_on");
+  parts_.health->AskForLeadership(candidate, trial.role.term, parts_.election_timeout);
+}
+
+void Takeover::Campaign() {
   SIM_REACHED("stages.takeover.forced");
-  parts_.raft_stage->TakeOver(leader, trial.role.term);
+  parts_.raft_stage->TakeOver(parts_.role->leader, parts_.role->term);
+}
+
+void Takeover::NoteReplaced(raft::NodeId leader) {
+  replaced_until_[leader] = parts_.executor->Now() + kReplacedFor * parts_.election_timeout;
 }
 
 void Takeover::OnRequest(raft::NodeId to, raft::Term term) {
+  if (parts_.role->leader != parts_.member) {
+    if (parts_.role->term != term || !LeaderIsLate()) return;
+    parts_.warn(fmt::format(
+        "member {} has found the links of leader {} slow, but has a shorter log: campaigning",
+        HexId(to), HexId(parts_.role->leader)));
+    NoteReplaced(parts_.role->leader);
+    return Campaign();
+  }
   if (report_.is_busy && !SEEDED_BUG(kBusyLeaderReplaced)) return;
   abstains_until_ = parts_.executor->Now() + kRestMax * parts_.election_timeout;
   const raft::CoreStatus status = parts_.core->Status();

@@ -43,7 +43,8 @@ class Takeover {
   // Stores the latest report, and starts a trial if one is due.
   void OnLinks(const LinkReport& report);
   // Transfers the leadership of `term` to `to`, which has asked for it, unless this leader is busy.
-  // Its load then explains the late pings, and would follow the leadership.
+  // Its load then explains the late pings, and would follow the leadership. A follower gets the
+  // request from one whose log is shorter. It campaigns if the leader is late for it too.
   void OnRequest(raft::NodeId to, raft::Term term);
 
   // Returns true if this follower confirms that its leader's pings are late.
@@ -73,6 +74,8 @@ class Takeover {
   void Call(const Trial& trial, const std::set<raft::NodeId>& peers);
   void ContinueTrial(Trial trial, const HealthAnswers& answers);
   void AskForLeadership(const Trial& trial, const HealthAnswers& answers);
+  void Campaign();
+  void NoteReplaced(raft::NodeId leader);
 
   const Parts parts_;
   LinkReport report_;

@@ -62,6 +62,7 @@ LinkQuality LinkMonitor::QualityOf(const History& history, Instant now,
     ++quality.late_pings;
     quality.recently_late = now - ping.sent <= election_timeout_ + late_after;
   }
+  quality.current = std::max(quality.current, traffic.outgoing_wait);
   quality.mean = sum / quality.pings;
   quality.bytes = traffic.bytes - std::min(traffic.bytes, history.pings.front().bytes);
   return quality;

@@ -21,6 +21,9 @@ inline constexpr int kLinkWindowPings = 40;
 struct LinkTraffic {
   uint64_t bytes = 0;             // sent and received so far
   bool in_large_message = false;  // bytes have arrived since the last tick, but no whole message
+  // The age of the oldest unanswered ping behind this member's own messages, if those use another
+  // connection than the peer's.
+  Duration outgoing_wait{};
 };
 
 // A ping is late if it takes a tenth of an election timeout longer than 1.5 times the fastest one
@@ -33,7 +36,8 @@ struct LinkQuality {
   Duration fastest{};
   int unsteady_pings = 0;  // would be late if `fastest` were the fastest ever
   Duration mean{};
-  Duration current{};  // the latest round trip, or the age of an unanswered ping if that is more
+  // The latest round trip, or the age of an unanswered ping in either direction if that is more.
+  Duration current{};
   uint64_t bytes = 0;  // sent and received during these pings
   bool in_large_message = false;
 };

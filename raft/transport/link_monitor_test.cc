@@ -74,6 +74,15 @@ TEST_F(LinkMonitorTest, UnansweredPingsAreLate) {
   EXPECT_EQ(Run(2, Always(1)).links.at(kPeer).current, Milliseconds(1));
 }
 
+TEST_F(LinkMonitorTest, AnOutgoingQueueCountsAsTheCurrentDelayButMakesNoPingLate) {
+  Run(10, Always(1));
+  const LinkQuality link =
+      monitor_.Tick(now_, {{kPeer, {.outgoing_wait = Seconds(3)}}}).links.at(kPeer);
+  EXPECT_EQ(link.current, Seconds(3));
+  EXPECT_EQ(link.late_pings, 0);
+  EXPECT_EQ(Run(2, Always(1)).links.at(kPeer).current, Milliseconds(1));
+}
+
 TEST_F(LinkMonitorTest, AMemberIsBusyAfterManyLateTicksButNotAfterOnePause) {
   Run(10, Always(1));
   EXPECT_FALSE(Run(1, Always(1), Seconds(5)).is_busy);

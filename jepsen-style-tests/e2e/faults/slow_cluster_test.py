@@ -151,24 +151,63 @@ class HungDisksTest(unittest.TestCase):
 
 
 class LinksTest(unittest.TestCase):
-    def expect_import_without_election(self, mbit, value_bytes, in_flight):
+    def expect_import_without_election(self, mbit, value_bytes, in_flight, writers=(0,)):
         def narrow(cluster):
             for pair in itertools.combinations(cluster.members, 2):
                 cluster.faults.slow(*pair, mbit * MBIT)
 
         with led_by_first(prepare=narrow) as cluster:
             term = term_of(cluster)
-            puts = 25 * mbit * MBIT // value_bytes  # they fill the links for 25 s
-            command = bench_command(cluster.members[0], f"--ops={puts}", f"--value-size={value_bytes}", f"--outstanding={in_flight}", "--json")
-            result = json.loads(subprocess.run(command, stdout=subprocess.PIPE, check=False, timeout=3 * HANG_LIMIT_S).stdout)
+            puts = 25 * mbit * MBIT // value_bytes // len(writers)  # they fill the links for 25 s
+
+            def write(position):
+                command = bench_command(cluster.members[position], f"--ops={puts}", f"--value-size={value_bytes}", f"--outstanding={in_flight}", "--json")
+                return json.loads(subprocess.run(command, stdout=subprocess.PIPE, check=False, timeout=3 * HANG_LIMIT_S).stdout)
+
+            with concurrent.futures.ThreadPoolExecutor() as pool:
+                results = list(pool.map(write, writers))
             self.assertEqual(term_of(cluster), term, "the import has caused an election")
-            self.assertEqual((result["operations"], result["errors"]), (puts, 0), result["first_error"])
+            for result in results:
+                self.assertEqual((result["operations"], result["errors"]), (puts, 0), result["first_error"])
 
     def test_an_import_over_equal_links_causes_no_election(self):
         self.expect_import_without_election(mbit=40, value_bytes=256 << 10, in_flight=40)
 
     def test_values_that_take_an_election_timeout_to_send_cause_no_election(self):
         self.expect_import_without_election(mbit=8, value_bytes=1 << 20, in_flight=4)
+
+    def test_an_import_through_the_followers_causes_no_election(self):
+        self.expect_import_without_election(mbit=8, value_bytes=1 << 20, in_flight=2, writers=(1, 2))
+
+    def test_a_leader_is_replaced_although_the_request_queues_behind_forwarded_writes(self):
+        with led_by_first() as cluster, contextlib.ExitStack() as loads:
+            bad, *others = cluster.members
+            for other in others:
+                cluster.faults.slow(other, bad, 10_000, one_way=True)
+                loads.enter_context(steady_writes(other, per_second=1, value_bytes=1 << 20))
+            successor = wait_until(lambda: next((member for member in others if status(member).leads), None), HANG_LIMIT_S, "another leader")
+            put(successor)
+            self.assertIn("asking for the leadership", "".join(other.log() for other in others))
+
+    def test_the_follower_with_the_longer_log_campaigns_after_the_trial_of_the_other(self):
+        with led_by_first() as cluster:
+            bad, behind, ahead = cluster.members
+            cluster.faults.slow(bad, behind, 20_000, one_way=True)
+            cluster.faults.slow(bad, ahead, 40_000, one_way=True)
+            cluster.faults.slow(ahead, behind, 60_000, one_way=True)  # so the trials of `ahead` fail
+            with steady_writes(bad, per_second=20, value_bytes=4096):
+                wait_until(lambda: status(ahead).leads, HANG_LIMIT_S, "the longer log to lead")
+            self.assertIn("but has a shorter log", ahead.log())
+
+    def test_a_leader_stays_if_only_the_follower_with_the_shorter_log_has_a_narrow_link(self):
+        with led_by_first() as cluster:
+            leader, behind, ahead = cluster.members
+            term = term_of(cluster)
+            for peer, bytes_per_s in ((leader, 20_000), (ahead, 60_000)):
+                cluster.faults.slow(peer, behind, bytes_per_s, one_way=True)
+            with steady_writes(leader, per_second=20, value_bytes=4096):
+                hold(lambda: status(leader).leads, 25, "the leader stays")
+            self.assertEqual(term_of(cluster), term)
 
     def expect_one_replacement(self, fault, amount, priority):
         def prefer_first(cluster):

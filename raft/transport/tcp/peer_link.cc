@@ -377,7 +377,14 @@ absl::Status PeerLink::OnFrame(const PeerFrame& frame) {
   return absl::OkStatus();
 }
 
+Duration PeerLink::PingWait() const {
+  if (!answered_.has_value()) return Duration::zero();
+  const Duration tick = context_->options->election_timeout / kSilentTicksMax;
+  return std::max(Duration::zero(), context_->loop->Now() - *answered_ - tick);
+}
+
 void PeerLink::OnPong(Instant sent) {
+  answered_ = sent;
   context_->options->round_trip(peer_.id, context_->loop->Now() - sent);
 }
 

@@ -71,6 +71,9 @@ class PeerLink : private PeerStreamOwner {
   bool sound() const { return open_ && !stream_->quiet() && stream_->answered() >= doubted_at_; }
   // See PeerStream::congested.
   bool congested() const { return open_ && stream_->congested(); }
+  // Returns how long the next ping after the latest answered one has been due. A new connection
+  // does not reset this. Returns zero before the first pong.
+  Duration PingWait() const;
   // Since when it is open. Requires open().
   Instant open_since() const { return open_since_; }
 
@@ -155,8 +158,9 @@ class PeerLink : private PeerStreamOwner {
   std::unique_ptr<PeerStream> stream_;     // from connected to lost
   bool open_ = false;                      // the handshake is done
   Instant open_since_;
-  Instant doubted_at_;  // the epoch if it was not, since it is open
-  TimerId timer_ = 0;   // of the pause, or of the handshake
+  Instant doubted_at_;               // the epoch if it was not, since it is open
+  TimerId timer_ = 0;                // of the pause, or of the handshake
+  std::optional<Instant> answered_;  // when the latest answered ping was sent
   bool pausing_ = false;
   int rounds_failed_ = 0;  // in a row
   int doublings_ = 0;      // of the handshake limit, since the link was last open

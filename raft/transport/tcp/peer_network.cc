@@ -528,7 +528,8 @@ void PeerNetwork::Tick() {
   for (const auto& [id, peer] : peers_) {
     const PeerStats stats = StatsOf(peer);
     traffic[id] = {.bytes = stats.bytes_sent + stats.bytes_received,
-                   .in_large_message = peer.session != nullptr && peer.session->in_large_frame()};
+                   .in_large_message = peer.session != nullptr && peer.session->in_large_frame(),
+                   .outgoing_wait = peer.link->PingWait()};
   }
   const LinkReport report = links_.Tick(loop_->Now(), traffic);
   for (auto& [id, peer] : peers_) peer.link->Tick();
