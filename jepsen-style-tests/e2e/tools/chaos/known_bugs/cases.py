@@ -3,7 +3,7 @@
     python3 -m e2e chaos_known_bugs
     python3 -m e2e chaos_known_bugs --seeds 1 2 3 --cases curator patroni --reports /tmp/reports
 
-Each case is a scenario in this folder, and must fail in at least two thirds of the seeds. Patroni's twin is the same scenario
+Each case is a scenario in this folder, and must fail in at least two thirds of the seeds. Patroni's twin is a later release
 with the default faults. Started as root, the test runs Patroni's case as `nobody`, who must be able to read the checkout.
 """
 
@@ -28,6 +28,7 @@ HERE = pathlib.Path(__file__).resolve().parent
 BUILT = REPOSITORY / "build/known-bugs"
 NEWEST_ETCD = REPOSITORY / "jepsen-style-tests/e2e/compat/differential/newest_etcd.py"
 UNPRIVILEGED_USER = "nobody"  # PostgreSQL does not run as root
+PATRONI_CLUSTERS = 6
 # By scenario, a pattern for the check that must fail, and for the output that identifies the bug. The slow scenarios come first.
 TWO_LEADERS = r"exactly one copy leads.* both led"
 WRITTEN_TWICE = r"no request is applied twice.* was written twice"
@@ -68,6 +69,14 @@ def go_services() -> pathlib.Path:
     return BUILT
 
 
+def corrected_patroni() -> pathlib.Path:
+    """Returns a folder for PYTHONPATH, in which Debian's command finds that release first. Raises UnavailableError."""
+    version = "patroni-5.0.0"
+    fetch = "/usr/bin/python3 -m venv venv && venv/bin/python -m pip install --quiet --no-deps --target lib --requirement requirements.txt"
+    library = packages.fetched(HERE / version / "requirements.txt", ["sh", "-c", fetch]) / "lib"
+    return shutil.copytree(library, BUILT / version, dirs_exist_ok=True)  # another user cannot read the cache
+
+
 def install(case: str, fixed: bool) -> dict[str, str]:
     """Fetches and builds the programs of a scenario, and returns the variables that it needs. Raises UnavailableError."""
     if case == "curator":
@@ -76,7 +85,8 @@ def install(case: str, fixed: bool) -> dict[str, str]:
         subprocess.run(["javac", "-proc:none", "-cp", jars, "-d", BUILT / version, HERE / "Latch.java"], check=True)
         return {"CLASSPATH": f"{BUILT / version}:{jars}"}
     if case == "patroni":
-        return {"PATH": f"{packages.postgres_bin()}:{os.environ['PATH']}", "LC_ALL": "C"}
+        release = {"PYTHONPATH": str(corrected_patroni())} if fixed else {}
+        return {"PATH": f"{packages.postgres_bin()}:{os.environ['PATH']}", "LC_ALL": "C"} | release
     variables = {"PATH": f"{go_services()}:{os.environ['PATH']}"}
     if case.startswith("node-"):
         variables["NODE_PATH"] = str(packages.node_modules(HERE / "package.json"))
@@ -99,6 +109,9 @@ def run(case: str, fixed: bool, seed: int, variables: dict[str, str], reports: s
     ]
     if case == "patroni" and not fixed:
         command.append("--faults=kill-program-parent")  # without a watchdog, PostgreSQL then remains a primary
+    if case == "patroni" and fixed:
+        # A temporary file of another case can look like a shared one, and the rounds take two hours on one cluster.
+        command.append(f"--jobs={PATRONI_CLUSTERS}")
     with tempfile.TemporaryDirectory() as folder:
         if case == "patroni" and os.geteuid() == 0:
             shutil.chown(folder, UNPRIVILEGED_USER)
