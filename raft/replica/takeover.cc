@@ -36,6 +36,14 @@ constexpr int kRestMin = 2;
 constexpr int kRestMax = 64;
 constexpr int kReplacedFor = 600;
 
+// Returns the capacity of a link that has late pings. If a queue delays them, the link is full
+// while they are late. Older ones may have had another cause, so the latest rate is a lower bound.
+uint64_t BytesPerTimeout(const LinkQuality& link) {
+  const uint64_t while_late =
+      link.bytes * kLinkTicksPerElectionTimeout / static_cast<uint64_t>(link.late_pings);
+  return std::max<uint64_t>({1, while_late, link.recent_bytes});
+}
+
 }  // namespace
 
 void Takeover::OnLinks(const LinkReport& report) {
@@ -97,10 +105,7 @@ std::set<raft::NodeId> Takeover::BetterConnected(const LinkQuality& leader_link)
 }
 
 Takeover::Trial Takeover::PlanTrial(const LinkQuality& leader_link) const {
-  // If a queue delays the pings, the link is full while they are late. This is then its capacity.
-  const uint64_t bytes_per_timeout =
-      std::max<uint64_t>(1, leader_link.bytes * kLinkTicksPerElectionTimeout /
-                                static_cast<uint64_t>(leader_link.late_pings));
+  const uint64_t bytes_per_timeout = BytesPerTimeout(leader_link);
   const uint64_t bytes = std::clamp(bytes_per_timeout / 2, kTrialBytesMin, kTrialBytesMax);
   // All peers of the leader may share its bandwidth, so one idle link can be that much faster.
   const uint64_t peers = std::max<size_t>(1, parts_.core->configuration().Members().size() - 1);
@@ -149,16 +154,27 @@ void Takeover::ContinueTrial(Trial trial, const HealthAnswers& answers) {
   }
   const LinkQuality* const leader_link = LeaderLink();
   if (leader_link == nullptr || leader_link->late_pings < kConfirmingPings) return;
+  // A little loss does not delay a ping for a whole election timeout.
+  const bool is_stalled = leader_link->current >= parts_.election_timeout;
+  // An import may have begun since the padded call, which then says nothing about these delays.
+  const bool carries_more = BytesPerTimeout(*leader_link) >
+                            2 * std::max(BytesPerTimeout(trial.leader_link), kTrialBytesMin);
+  if (carries_more || (is_stalled && trial.calls > 0)) {
+    SIM_REACHED("stages.takeover.trial_outdated");
+    Trial again = PlanTrial(*leader_link);
+    again.follows_pass = trial.follows_pass;
+    return Call(again, supporters);
+  }
   trial.leader_link.current = leader_link->current;
   const Instant now = parts_.executor->Now();
-  // A little loss does not delay a ping for a whole election timeout.
-  if (leader_link->current >= parts_.election_timeout) return AskForLeadership(trial, answers);
+  if (is_stalled) return AskForLeadership(trial, answers);
   rest_until_ = now + rest_;
   const int calls_needed = now < trial.ends ? kTrialCallsMax : kTrialCallsMin;
   if (++trial.calls <= calls_needed) return Call(trial, supporters);
   // Trouble on all links may just have ended. The next trial starts only if the leader stays late.
   has_passed_ = true;
-  if (trial.follows_pass) AskForLeadership(trial, answers);
+  if (trial.follows_pass) return AskForLeadership(trial, answers);
+  rest_until_ = now + kRestMin * parts_.election_timeout;
 }
 
 void Takeover::AskForLeadership(const Trial& trial, const HealthAnswers& answers) {
@@ -188,6 +204,8 @@ void Takeover::AskForLeadership(const Trial& trial, const HealthAnswers& answers
 
 void Takeover::Campaign() {
   SIM_REACHED("stages.takeover.forced");
+  // After a split vote, the same leader can win again.
+  rest_until_ = parts_.executor->Now() + kRestMin * parts_.election_timeout;
   parts_.raft_stage->TakeOver(parts_.role->leader, parts_.role->term);
 }
 

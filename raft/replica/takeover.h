@@ -8,7 +8,8 @@
 // do so under any leader. The trial passes only if the data arrives several times faster, and the
 // voters report that the leader is late for them too. Loss delays a busy link more than an idle
 // one, so many small calls must be punctual as well. After each trial the follower *rests*, for
-// twice as long as before. It asks for the leadership once two trials in a row have passed.
+// twice as long as before. It asks for the leadership once two trials in a row have passed, and
+// the rest between those is short.
 #pragma once
 
 #include <cstddef>

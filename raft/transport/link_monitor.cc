@@ -65,6 +65,9 @@ LinkQuality LinkMonitor::QualityOf(const History& history, Instant now,
   quality.current = std::max(quality.current, traffic.outgoing_wait);
   quality.mean = sum / quality.pings;
   quality.bytes = traffic.bytes - std::min(traffic.bytes, history.pings.front().bytes);
+  const Ping& recent =
+      *(history.pings.end() - std::min(quality.pings, kLinkTicksPerElectionTimeout));
+  quality.recent_bytes = traffic.bytes - std::min(traffic.bytes, recent.bytes);
   return quality;
 }
 

@@ -38,7 +38,8 @@ struct LinkQuality {
   Duration mean{};
   // The latest round trip, or the age of an unanswered ping in either direction if that is more.
   Duration current{};
-  uint64_t bytes = 0;  // sent and received during these pings
+  uint64_t bytes = 0;         // sent and received during these pings
+  uint64_t recent_bytes = 0;  // the same within the last election timeout
   bool in_large_message = false;
 };
 

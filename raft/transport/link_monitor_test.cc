@@ -45,6 +45,7 @@ TEST_F(LinkMonitorTest, DistanceMakesNoPingLate) {
   EXPECT_EQ(link.late_pings, 0);
   EXPECT_EQ(link.fastest, Milliseconds(700));
   EXPECT_EQ(link.bytes, 100u * kLinkWindowPings);
+  EXPECT_EQ(link.recent_bytes, 100u * kLinkTicksPerElectionTimeout);
   EXPECT_FALSE(report.is_busy);
 }
 

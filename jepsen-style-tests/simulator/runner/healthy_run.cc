@@ -77,10 +77,15 @@ class HealthyRun {
     if (!Start()) return;
     using Episode = void (HealthyRun::*)();
     const std::vector<std::pair<const char*, Episode>> episodes = {
-        {"import", &HealthyRun::Import},           {"all-disks-stall", &HealthyRun::StallAllDisks},
-        {"slow-disks", &HealthyRun::SlowAllDisks}, {"burst", &HealthyRun::Burst},
-        {"slow-client", &HealthyRun::SlowClient},  {"busy-leader", &HealthyRun::BusyLeader},
-        {"equal-loss", &HealthyRun::EqualLoss},    {"restart", &HealthyRun::RestartFollowers}};
+        {"import", &HealthyRun::Import},
+        {"all-disks-stall", &HealthyRun::StallAllDisks},
+        {"slow-disks", &HealthyRun::SlowAllDisks},
+        {"burst", &HealthyRun::Burst},
+        {"slow-client", &HealthyRun::SlowClient},
+        {"busy-leader", &HealthyRun::BusyLeader},
+        {"equal-loss", &HealthyRun::EqualLoss},
+        {"restart", &HealthyRun::RestartFollowers},
+        {"import-after-load", &HealthyRun::ImportAfterLoad}};
     for (int i = 0; i < kEpisodes && IsSound(); ++i) {
       const auto& [name, episode] = episodes[random_.Below(episodes.size())];
       Begin(name);
@@ -246,6 +251,13 @@ class HealthyRun {
     may_rest_ = true;
   }
 
+  // The late pings and the trials of the busy leader say nothing about the import.
+  void ImportAfterLoad() {
+    BusyLeader();
+    RunFor(Percent(random_, election_, 0, 400));
+    Import();
+  }
+
   void SlowClient() {
     watch_->SetReading(false);
     Spawn(WriteWatchedKey(NewSession(leader_->position())));
@@ -357,8 +369,11 @@ class HealthyRun {
     NarrowLeader(Percent(random_, election_, 200, 400));
   }
 
+  // The leader can win again after a failed takeover, and its links look healthy without load.
   Co<void> WriteWhileLeaderStays(Session& session, size_t bytes) {
-    while (loading_ && StillLeads(leader_, term_)) {
+    const Member* const narrow = leader_;
+    while (loading_ && leader_ == narrow &&
+           (world_.leader() == nullptr || world_.leader() == narrow)) {
       co_await Write(session, bytes, Now(), /*must_succeed=*/false);
     }
   }
