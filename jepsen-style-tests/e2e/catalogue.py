@@ -111,7 +111,7 @@ add("config_commands", "e2e", "e2e.client.config.commands_test", CTL, "etcd git"
 add("config_apply", "e2e", "e2e.client.config.apply_test", CTL)
 add("config_merge", "e2e", "e2e.client.config.merge_test", CTL, "git")
 add("config_merge_model", "e2e", "e2e.client.config.merge_model", CTL, "git")
-add_variant("config_merge_model_fresh", "e2e full slow load", "config_merge_model", arguments="--first-seed {fresh_seed} --seeds 60")
+add_variant("config_merge_model_fresh", "e2e full load", "config_merge_model", arguments="--first-seed {fresh_seed} --seeds 60")
 add("config_mistakes", "e2e", "e2e.client.config.mistakes_test", CTL)
 add("config_schemas", "e2e", "e2e.client.config.schemas_test", CTL, "git")
 add("config_secrets", "e2e", "e2e.client.config.secrets_test", CTL)
