@@ -13,6 +13,7 @@ namespace {
 
 constexpr uint64_t kCanLead = 1;
 constexpr uint64_t kLeaderIsLate = 2;
+constexpr uint64_t kLeaderIsStalled = 4;
 
 // `wanted_term` is 0 unless the sender asks for the leadership.
 std::string EncodeRequest(raft::NodeId sender, raft::Term wanted_term, size_t padding_bytes) {
@@ -30,7 +31,8 @@ std::string EncodeReport(const HealthReport& report) {
   PutVarint(bytes, report.applied.value());
   PutVarint(bytes, report.backlog_bytes);
   PutVarint(bytes, static_cast<uint64_t>(ToMilliseconds(report.disk_latency)));
-  PutVarint(bytes, (report.can_lead ? kCanLead : 0) | (report.leader_is_late ? kLeaderIsLate : 0));
+  PutVarint(bytes, (report.can_lead ? kCanLead : 0) | (report.leader_is_late ? kLeaderIsLate : 0) |
+                       (report.leader_is_stalled ? kLeaderIsStalled : 0));
   return bytes;
 }
 
@@ -47,6 +49,7 @@ std::optional<HealthReport> DecodeReport(std::string_view bytes) {
   const uint64_t flags = reader.Varint();
   report.can_lead = (flags & kCanLead) != 0;
   report.leader_is_late = (flags & kLeaderIsLate) != 0;
+  report.leader_is_stalled = (flags & kLeaderIsStalled) != 0;
   if (!reader.ok()) return std::nullopt;
   return report;
 }
@@ -97,8 +100,8 @@ void PeerHealth::Ask(const Question& question, Done done) {
   }
 }
 
-void PeerHealth::AskForLeadership(raft::NodeId leader, raft::Term term, Duration timeout) {
-  peers_->CallPeer(leader, PeerMethod::kHealth, EncodeRequest(member_, term, 0), timeout,
+void PeerHealth::AskForLeadership(raft::NodeId peer, raft::Term term, Duration timeout) {
+  peers_->CallPeer(peer, PeerMethod::kHealth, EncodeRequest(member_, term, 0), timeout,
                    [](const absl::StatusOr<std::string>&) {});
 }
 

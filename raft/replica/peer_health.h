@@ -24,7 +24,8 @@ struct HealthReport {
   size_t backlog_bytes = 0;
   Duration disk_latency{};  // see LogWatchdog::latency
   bool can_lead = false;
-  bool leader_is_late = false;  // see Takeover::LeaderIsLate
+  bool leader_is_late = false;     // see Takeover::LeaderIsLate
+  bool leader_is_stalled = false;  // see Takeover::LeaderIsStalled
 };
 
 struct HealthAnswer {
@@ -58,8 +59,9 @@ class PeerHealth {
 
   // Calls `done` once all peers have responded or failed, unless this object is destroyed first.
   void Ask(const Question& question, Done done);
-  // Asks `leader` to transfer its leadership to this member. There is no result.
-  void AskForLeadership(raft::NodeId leader, raft::Term term, Duration timeout);
+  // Asks a leader to transfer its leadership to this member, or a follower to campaign. There is
+  // no result.
+  void AskForLeadership(raft::NodeId peer, raft::Term term, Duration timeout);
 
   HealthReport OwnReport() const { return hooks_.report(); }
   std::set<raft::NodeId> OtherVoters() const;

@@ -124,7 +124,8 @@ HealthReport Replica::OwnHealth() const {
           .backlog_bytes = backlog_.bytes(),
           .disk_latency = log_watchdog_.latency(),
           .can_lead = core_.can_lead() && !parts_.owner->IsUnfitToLead(),
-          .leader_is_late = takeover_.LeaderIsLate()};
+          .leader_is_late = takeover_.LeaderIsLate(),
+          .leader_is_stalled = takeover_.LeaderIsStalled()};
 }
 
 // A peer of an earlier release cannot report its disk, but would have exited if that hung.

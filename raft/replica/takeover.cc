@@ -57,8 +57,7 @@ void Takeover::OnLinks(const LinkReport& report) {
   const LinkQuality* const link = LeaderLink();
   if (link == nullptr || link->late_pings < kConfirmingPings) has_passed_ = false;
   if (link == nullptr || link->late_pings < kBadLinkPings || !LeaderIsLate()) return;
-  const bool has_worsened = has_passed_ && link->current >= parts_.election_timeout;
-  if ((now < rest_until_ && !has_worsened) || SEEDED_BUG(kBadLinksEndured)) return;
+  if (now < rest_until_ || SEEDED_BUG(kBadLinksEndured)) return;
   const std::set<raft::NodeId> peers = BetterConnected(*link);
   std::set<raft::NodeId> quorum = peers;
   quorum.insert(parts_.member);
@@ -90,6 +89,18 @@ bool Takeover::LeaderIsLate() const {
   const bool abstains =
       parts_.executor->Now() < abstains_until_ && link->current < parts_.election_timeout;
   return link->recently_late && link->late_pings >= kConfirmingPings && !abstains;
+}
+
+bool Takeover::LeaderIsStalled() const { return LeaderIsLate() && LeaderLink()->recently_stalled; }
+
+bool Takeover::IsStalledForQuorum(const std::set<raft::NodeId>& supporters,
+                                  const HealthAnswers& answers) const {
+  if (LeaderLink()->current < parts_.election_timeout) return false;
+  std::set<raft::NodeId> stalled = {parts_.member};
+  for (const raft::NodeId peer : supporters) {
+    if (answers.at(peer).report->leader_is_stalled) stalled.insert(peer);
+  }
+  return parts_.health->IsQuorum(stalled);
 }
 
 std::set<raft::NodeId> Takeover::BetterConnected(const LinkQuality& leader_link) const {
@@ -154,8 +165,8 @@ void Takeover::ContinueTrial(Trial trial, const HealthAnswers& answers) {
   }
   const LinkQuality* const leader_link = LeaderLink();
   if (leader_link == nullptr || leader_link->late_pings < kConfirmingPings) return;
-  // A little loss does not delay a ping for a whole election timeout.
-  const bool is_stalled = leader_link->current >= parts_.election_timeout;
+  // A little loss does not delay a ping for a whole election timeout, but one narrow link does.
+  const bool is_stalled = IsStalledForQuorum(supporters, answers);
   // An import may have begun since the padded call, which then says nothing about these delays.
   const bool carries_more = BytesPerTimeout(*leader_link) >
                             2 * std::max(BytesPerTimeout(trial.leader_link), kTrialBytesMin);

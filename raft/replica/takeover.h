@@ -50,6 +50,8 @@ class Takeover {
 
   // Returns true if this follower confirms that its leader's pings are late.
   bool LeaderIsLate() const;
+  // Returns true if one of those pings has also taken an election timeout lately.
+  bool LeaderIsStalled() const;
   // Returns true if this member has asked `peer` for the leadership lately. A narrow link looks
   // healthy once it is idle, so leader priority would otherwise undo the takeover.
   bool HasReplaced(raft::NodeId peer) const;
@@ -73,6 +75,9 @@ class Takeover {
   Trial PlanTrial(const LinkQuality& leader_link) const;
   void Rest();
   void Call(const Trial& trial, const std::set<raft::NodeId>& peers);
+  // Returns true if a ping to the leader takes an election timeout, and a quorum has seen the same.
+  bool IsStalledForQuorum(const std::set<raft::NodeId>& supporters,
+                          const HealthAnswers& answers) const;
   void ContinueTrial(Trial trial, const HealthAnswers& answers);
   void AskForLeadership(const Trial& trial, const HealthAnswers& answers);
   void Campaign();

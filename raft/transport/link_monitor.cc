@@ -9,7 +9,9 @@ LinkReport LinkMonitor::Tick(Instant now, const std::map<raft::NodeId, LinkTraff
   LinkReport report{.links = {}, .is_busy = NoteTick(now)};
   for (const auto& [peer, traffic] : peers) {
     History& history = histories_[peer];
-    report.links[peer] = QualityOf(history, now, traffic);
+    LinkQuality& quality = report.links[peer] = QualityOf(history, now, traffic);
+    if (quality.current >= election_timeout_) history.stalled_until = now + 2 * election_timeout_;
+    quality.recently_stalled = now < history.stalled_until;
     if (history.pings.size() == kLinkWindowPings) history.pings.pop_front();
     history.pings.push_back({.sent = now, .bytes = traffic.bytes});
   }

@@ -38,8 +38,9 @@ struct LinkQuality {
   Duration mean{};
   // The latest round trip, or the age of an unanswered ping in either direction if that is more.
   Duration current{};
-  uint64_t bytes = 0;         // sent and received during these pings
-  uint64_t recent_bytes = 0;  // the same within the last election timeout
+  bool recently_stalled = false;  // `current` reached an election timeout within the last two
+  uint64_t bytes = 0;             // sent and received during these pings
+  uint64_t recent_bytes = 0;      // the same within the last election timeout
   bool in_large_message = false;
 };
 
@@ -67,6 +68,7 @@ class LinkMonitor {
   struct History {
     std::deque<Ping> pings;  // oldest first
     std::optional<Duration> fastest;
+    Instant stalled_until;
   };
 
   LinkQuality QualityOf(const History& history, Instant now, const LinkTraffic& traffic) const;

@@ -81,7 +81,10 @@ TEST_F(LinkMonitorTest, AnOutgoingQueueCountsAsTheCurrentDelayButMakesNoPingLate
       monitor_.Tick(now_, {{kPeer, {.outgoing_wait = Seconds(3)}}}).links.at(kPeer);
   EXPECT_EQ(link.current, Seconds(3));
   EXPECT_EQ(link.late_pings, 0);
-  EXPECT_EQ(Run(2, Always(1)).links.at(kPeer).current, Milliseconds(1));
+  const LinkQuality later = Run(9, Always(1)).links.at(kPeer);
+  EXPECT_EQ(later.current, Milliseconds(1));
+  EXPECT_TRUE(later.recently_stalled);
+  EXPECT_FALSE(Run(1, Always(1)).links.at(kPeer).recently_stalled);
 }
 
 TEST_F(LinkMonitorTest, AMemberIsBusyAfterManyLateTicksButNotAfterOnePause) {

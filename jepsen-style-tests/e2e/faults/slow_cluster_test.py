@@ -209,6 +209,17 @@ class LinksTest(unittest.TestCase):
                 hold(lambda: status(leader).leads, 25, "the leader stays")
             self.assertEqual(term_of(cluster), term)
 
+    def test_one_narrow_link_causes_no_election_while_all_links_lose_a_little(self):
+        with led_by_first() as cluster:
+            leader, narrow, other = cluster.members
+            term = term_of(cluster)
+            for pair in itertools.combinations(cluster.members, 2):
+                cluster.faults.lose(*pair, 20)
+            cluster.faults.slow(narrow, leader, 10_000, one_way=True)
+            with steady_writes(narrow, per_second=1, value_bytes=256 << 10), steady_writes(other, per_second=100, value_bytes=4096):
+                hold(lambda: status(leader).leads, 25, "the leader stays")
+            self.assertEqual(term_of(cluster), term)
+
     def expect_one_replacement(self, fault, amount, priority):
         def prefer_first(cluster):
             first = cluster.members[0]

@@ -85,7 +85,8 @@ class HealthyRun {
         {"busy-leader", &HealthyRun::BusyLeader},
         {"equal-loss", &HealthyRun::EqualLoss},
         {"restart", &HealthyRun::RestartFollowers},
-        {"import-after-load", &HealthyRun::ImportAfterLoad}};
+        {"import-after-load", &HealthyRun::ImportAfterLoad},
+        {"narrow-follower", &HealthyRun::NarrowFollower}};
     for (int i = 0; i < kEpisodes && IsSound(); ++i) {
       const auto& [name, episode] = episodes[random_.Below(episodes.size())];
       Begin(name);
@@ -201,6 +202,32 @@ class HealthyRun {
     }
     RunFor(22 * election_);
     ShapeLinks(nullptr, {});
+    may_rest_ = true;
+  }
+
+  // One follower falls behind, and a little loss makes some pings of the others late. A new leader
+  // would not help.
+  void NarrowFollower() {
+    LinkShape shape{.retransmitted_permille = random_.Between(10, 30),
+                    .retransmission = election_ / 5};
+    ShapeLinks(nullptr, shape);
+    const End narrow = world_.member((leader_->position() + 1) % world_.size()).end();
+    shape.bytes_per_second = 20 << 10;
+    for (size_t i = 0; i < world_.size(); ++i) {
+      world_.network().Shape(world_.member(i).end(), narrow, shape);
+    }
+    const Instant end = Now() + 20 * election_;
+    for (int i = 0; i < 4; ++i) {
+      Spawn(Write(NewSession(leader_->position()), 1 << 10, end, /*must_succeed=*/true));
+    }
+    RunFor(22 * election_);
+    // The loss ends first, so trials pass while the others still count late pings.
+    ShapeLinks(nullptr, {});
+    world_.network().Shape(leader_->end(), narrow, shape);
+    RunUntil([&] { return world_.network().BytesQueued(leader_->end(), narrow) == 0; },
+             200 * election_);
+    ShapeLinks(nullptr, {});
+    RunFor(10 * election_);
     may_rest_ = true;
   }
 
