@@ -103,9 +103,8 @@ typedef struct conclave_lead {
   pthread_mutex_t mutex;  // guards the fields below
   bool requesting;
   char members[8192];                          // the latest `members` line, for the next child
-  char* forks_flag;                            // the value of CONCLAVE_EARLIER_FORKS in `env`
   int records[CVL_RECORDS_MAX], record_count;  // those that forks of earlier terms may map
-  bool lost_count;                             // a record is missing from that list
+  bool lost_count;                             // a term's record is missing from that list
   cvl_term term;
 } conclave_lead;
 
@@ -224,15 +223,16 @@ static inline bool cvl_has_earlier_forks(conclave_lead* lead) {
 }
 
 static inline void cvl_map(conclave_lead* lead, const char* path) {
-  const bool has_earlier_forks = cvl_has_earlier_forks(lead);
   const int file = open(path, O_RDWR | O_CLOEXEC);
   if (file < 0) return;
-  lead->term.record = mmap(CVL_NULL, 1, PROT_NONE, MAP_SHARED, file, 0);
+  void* record = mmap(CVL_NULL, 1, PROT_NONE, MAP_SHARED, file, 0);
   close(file);
+  if (record == MAP_FAILED) return;
+  lead->term.record = record;
+  if (!cvl_has_earlier_forks(lead)) cvl_send(lead, "mapped\n");
   const int reader = lead->record_count < CVL_RECORDS_MAX ? open(path, O_RDONLY | O_CLOEXEC) : -1;
   if (reader >= 0) lead->records[lead->record_count++] = reader;
   if (reader < 0) lead->lost_count = true;
-  if (lead->term.record != MAP_FAILED && !has_earlier_forks) cvl_send(lead, "mapped\n");
 }
 
 static inline void cvl_handle(conclave_lead* lead, char* line) {
@@ -258,6 +258,7 @@ static inline void cvl_handle(conclave_lead* lead, char* line) {
     term->deadline = cvl_number(&line);
     if (term->fence) return;  // other threads read the token and the fence without the mutex
     term->token = token;
+    if (!term->record) lead->lost_count = true;
     term->fence = strdup(cvl_text(&line));
     if (!term->fence) cvl_abort(term, "out of memory");
   }
@@ -266,12 +267,22 @@ static inline void cvl_handle(conclave_lead* lead, char* line) {
   if (strcmp(kind, "ended") == 0) term->ended = true;
 }
 
-// Sends and receives without blocking. Returns false at the end of the child's output.
+// Receives and answers without blocking. Returns false at the end of the child's output.
 static inline bool cvl_exchange(conclave_lead* lead) {
   cvl_term* term = &lead->term;
   char data[16384];
+  const ssize_t size = recv(term->socket, data, sizeof data, MSG_DONTWAIT);
+  if (size == 0 || (size < 0 && errno != EAGAIN && errno != EINTR)) return false;
+  for (ssize_t i = 0; i < size && !term->error[0]; ++i) {
+    if (!cvl_append(&term->in, data[i] == '\n' ? "" : data + i, 1)) {
+      cvl_abort(term, "out of memory");
+    } else if (data[i] == '\n') {
+      cvl_handle(lead, term->in.data);
+      term->in.size = 0;
+    }
+  }
   cvl_buffer* out = &term->out;
-  if (out->size > 0) {
+  if (out->size > 0) {  // `mapped` must leave before the service can lead and crash
     const ssize_t sent = send(term->socket, out->data, out->size, MSG_DONTWAIT | MSG_NOSIGNAL);
     if (sent > 0) memmove(out->data, out->data + sent, out->size -= CVL_CAST(size_t, sent));
     if (sent < 0 && errno == EPIPE) out->size = 0;
@@ -281,16 +292,7 @@ static inline bool cvl_exchange(conclave_lead* lead) {
     cvl_send(lead, data);
     term->watchdog_due = false;
   }
-  const ssize_t size = recv(term->socket, data, sizeof data, MSG_DONTWAIT);
-  for (ssize_t i = 0; i < size && !term->error[0]; ++i) {
-    if (!cvl_append(&term->in, data[i] == '\n' ? "" : data + i, 1)) {
-      cvl_abort(term, "out of memory");
-    } else if (data[i] == '\n') {
-      cvl_handle(lead, term->in.data);
-      term->in.size = 0;
-    }
-  }
-  return size > 0 || (size < 0 && (errno == EAGAIN || errno == EINTR));
+  return true;
 }
 
 // Does all I/O with the child, so that a paused child blocks no caller. Then reaps the child.
@@ -336,7 +338,6 @@ static inline void cvl_clear(cvl_term* term) {
 static inline int cvl_start(conclave_lead* lead) {
   cvl_term* term = &lead->term;
   cvl_clear(term);
-  *lead->forks_flag = cvl_has_earlier_forks(lead) ? '1' : '0';
   cvl_send(lead, lead->members);
   term->watchdog_ms = lead->watchdog_ms;
   term->watchdog_due = lead->watchdog_ms > 0;  // the child arms it at the election
@@ -366,7 +367,7 @@ static inline int cvl_start(conclave_lead* lead) {
 }
 
 static inline void cvl_unmap(cvl_term* term) {
-  if (term->record && term->record != MAP_FAILED) munmap(term->record, 1);
+  if (term->record) munmap(term->record, 1);
   term->record = CVL_NULL;
 }
 
@@ -423,8 +424,7 @@ static inline bool cvl_configure(conclave_lead* lead, const char* name,
   while (options->env && options->env[given]) ++given;
   while (environ && environ[inherited]) ++inherited;
   list = lead->env = CVL_CAST(char**, calloc(given + inherited + 6, sizeof(char*)));
-  ok = ok && list && cvl_add(list, "CONCLAVE_EARLIER_FORKS=", "0");
-  if (ok) lead->forks_flag = strchr(list[0], '=') + 1;
+  ok = ok && list && cvl_add(list, "CONCLAVE_MAY_FORK=", "1");
   ok = ok && cvl_add(list, "ETCDCTL_USER=", options->user);
   ok = ok && cvl_add(list, "CONCLAVE_ELECTION_PROTOCOL=", "3");
   ok = ok && cvl_add(list, "ETCDCTL_PASSWORD=", options->password);

@@ -60,7 +60,7 @@ pollfd EventOf(const std::optional<Pollable<T>>& operation) {
 struct ServiceSettings {
   int protocol = 1;
   milliseconds grace = Election::kDefaultGrace;
-  bool has_earlier_forks = false;  // processes that map no record of this term may do its work
+  bool may_fork = false;  // its death ends the work only if it has sent `mapped`
 };
 
 // A term is kCampaigning until the service is sent its first deadline, and then kLeading. A request
@@ -84,14 +84,11 @@ class ServiceTerm {
         election_(tool.client(), name, {.value = value, .ttl = lease.ttl()}),
         waiter_(tool, signals, name, std::nullopt),
         requests_(channel),
+        lease_(lease),
         ttl_(lease.ttl()),
-        delay_(lease.delay()),
         service_(service),
         settings_(settings) {
-    if (service < 0 || settings.protocol < 2) return;
-    if (std::optional<core::LeaseRecord> record = lease.CreateRecord(tool.client())) {
-      record_.emplace(tool.client(), *std::move(record));
-    }
+    if (service >= 0 && settings.protocol >= 2) CreateRecord();
   }
 
   // Blocks until the term is over, and returns the exit status. Throws Failure if the campaign
@@ -140,10 +137,24 @@ class ServiceTerm {
   // Returns for how much longer the last answer of the service permits renewals.
   milliseconds RenewalWindow() const { return ttl_ / 5 - Silence(); }
 
+  void CreateRecord() {
+    record_.reset();
+    std::optional<core::LeaseRecord> record =
+        settings_.may_fork ? lease_.CreateRecord(tool_.client(), "after a crash")
+                           : lease_.CreateRecord(tool_.client());
+    if (record) record_.emplace(tool_.client(), *std::move(record));
+  }
+
+  void OfferRecord() {
+    if (record_ && record_->IsRemoved()) CreateRecord();
+    if (record_) channel_.Send({"record", record_->Offer()});
+  }
+
   void Ping() {
     if (!pinged_ && BootMs() >= next_ping_) {
       channel_.Send({"ping"});
       pinged_ = true;
+      if (granted()) ++pings_as_leader_;
     }
   }
 
@@ -169,7 +180,7 @@ class ServiceTerm {
     if (state_ == State::kStopping || !renewed || left <= ttl_ / 3) return;
     if (state_ == State::kCampaigning) {
       if (left <= ttl_ / 2 || RenewalWindow().count() <= 0) return;
-      if (record_) channel_.Send({"record", record_->Offer()});
+      OfferRecord();
       hold_->shared()->RenewFor(RenewalWindow());
       hold_->ResetWatchdog(watchdog_);
       look_.reset();
@@ -255,16 +266,18 @@ class ServiceTerm {
     hold_->RequestStop();
     milliseconds pause(1);
     bool warned = false;
-    while (waits_for_forks && (has_earlier_forks_ || (record_ && record_->IsMappedElsewhere()))) {
+    while (waits_for_forks && (has_unknown_forks_ || (record_ && record_->IsMappedElsewhere()))) {
       if (!hold_->Holds()) return;
       if (pause == kLookForForksMax && !std::exchange(warned, true)) {
-        Warn(
-            "the next leader waits for the TTL unless the processes that the service has forked "
-            "exit");
+        Warn(has_unknown_forks_
+                 ? "the next leader waits for the TTL, because processes that the service has "
+                   "forked may still run"
+                 : "the next leader waits for the TTL unless the processes that the service has "
+                   "forked exit");
       }
       std::this_thread::sleep_for(std::exchange(pause, std::min(2 * pause, kLookForForksMax)));
     }
-    std::this_thread::sleep_for(delay_);
+    std::this_thread::sleep_for(lease_.delay());
     state_ = State::kWorkEnded;
   }
 
@@ -278,9 +291,15 @@ class ServiceTerm {
       last_pong_ = BootMs();
       next_ping_ = last_pong_ + ttl_ / 10;
       if (granted()) hold_->shared()->RenewFor(RenewalWindow());
+      // The service has read `record` before this ping.
+      if (pings_as_leader_ == 1 && record_ && has_unknown_forks_) {
+        Warn(
+            "the TTL applies after a crash in this term, because the service cannot map its lease "
+            "record, or processes that it forked in an earlier term may still run");
+      }
     } else if (line == "mapped" && record_) {
       record_->OnMapped();
-      has_earlier_forks_ = false;
+      has_unknown_forks_ = false;
     } else if (line == "unmapped") {
       unmapped_ = true;
     } else if (line == "crashed") {
@@ -321,8 +340,8 @@ class ServiceTerm {
   const Election election_;
   HoldWaiter waiter_;
   FencedRequests requests_;
+  const LeaseFlags& lease_;
   const milliseconds ttl_;
-  const milliseconds delay_;
   const int service_;
   const ServiceSettings settings_;
 
@@ -336,7 +355,9 @@ class ServiceTerm {
   milliseconds next_look_ = BootMs() + kFirstNoticeAfter;
   milliseconds deadline_{0};  // the last one that was sent
   milliseconds watchdog_{0};
-  bool has_earlier_forks_ = settings_.has_earlier_forks;
+  // Processes that do not map the record may do this term's work.
+  bool has_unknown_forks_ = settings_.may_fork && service_ >= 0;
+  std::int64_t pings_as_leader_ = 0;
   bool pinged_ = false;
   bool unmapped_ = false;    // the service no longer maps the record
   bool terminated_ = false;  // this process has received SIGTERM or SIGINT
@@ -361,8 +382,8 @@ class CandidateCommand : public Command {
     if (const char* const highest = std::getenv("CONCLAVE_ELECTION_PROTOCOL")) {
       settings.protocol = std::clamp(std::atoi(highest), 1, kProtocolMax);
     }
-    const char* const forks = std::getenv("CONCLAVE_EARLIER_FORKS");
-    settings.has_earlier_forks = forks != nullptr && std::string_view(forks) == "1";
+    const char* const forks = std::getenv("CONCLAVE_MAY_FORK");
+    settings.may_fork = forks != nullptr && std::string_view(forks) == "1";
     const Signals signals(settings.protocol < 2 ? Signals::Set::kInterrupts
                                                 : Signals::Set::kForwarded);
     channel.Send({"ready", std::to_string(settings.protocol)});

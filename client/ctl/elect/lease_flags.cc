@@ -37,11 +37,12 @@ void LeaseFlags::Validate() {
   }
 }
 
-std::optional<core::LeaseRecord> LeaseFlags::CreateRecord(const Client& client) const {
+std::optional<core::LeaseRecord> LeaseFlags::CreateRecord(const Client& client,
+                                                          std::string_view when) const {
   auto record = core::CreateLeaseRecord(core::FastFailover::Of(client)->record_prefix(), delay());
   if (record.ok()) return *std::move(record);
-  Warn(std::string(record.status().message()) +
-       "; the TTL applies if the container dies, so set CONCLAVE_FAILOVER_DIR to a local volume");
+  Warn(fmt::format("{}; the TTL applies {}, so set CONCLAVE_FAILOVER_DIR to a local volume",
+                   std::string(record.status().message()), when));
   return std::nullopt;
 }
 

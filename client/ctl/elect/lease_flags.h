@@ -29,8 +29,10 @@ class LeaseFlags {
   std::chrono::milliseconds delay() const {
     return std::chrono::ceil<std::chrono::milliseconds>(delay_.value_or(std::chrono::seconds(0)));
   }
-  // Returns a new lease record for fast failover. Warns and returns nullopt if that fails.
-  std::optional<core::LeaseRecord> CreateRecord(const Client& client) const;
+  // Returns a new lease record for fast failover. If that fails, it warns that the TTL applies
+  // `when`, and returns nullopt.
+  std::optional<core::LeaseRecord> CreateRecord(
+      const Client& client, std::string_view when = "if the container dies") const;
 
  private:
   std::optional<std::chrono::nanoseconds> ttl_ = HoldOptions::kDefaultTtl;

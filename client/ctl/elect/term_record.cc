@@ -14,6 +14,8 @@ TermRecord::TermRecord(const Client& client, core::LeaseRecord record)
   failover_.Attach(std::move(record));
 }
 
+bool TermRecord::IsRemoved() const { return access(path_.c_str(), F_OK) != 0; }
+
 const std::string& TermRecord::Offer() {
   offered_ = failover_.Detach(path_);
   core::ClearSlots(*offered_);

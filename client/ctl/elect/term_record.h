@@ -20,6 +20,8 @@ class TermRecord {
   // Keeps the client's leases in the record from now on.
   TermRecord(const Client& client, core::LeaseRecord record);
 
+  // Returns true if the file is gone, for example after a cleanup of temporary files.
+  bool IsRemoved() const;
   // Empties the record, and returns its path. Call it before the service learns of its election.
   const std::string& Offer();
   // Keeps the leases in the record again, because the service has mapped it.

@@ -63,19 +63,24 @@ class Forks:
 
     def __init__(self) -> None:
         self._records: list[int] = []
+        self._lost_count = False
 
     def track(self, path: bytes) -> None:
         """Remembers the lease record of a term. Raises OSError."""
         self._records.append(os.open(path, os.O_RDONLY | os.O_CLOEXEC))
 
+    def lose_count(self) -> None:
+        """Notes a term without a mapped record, whose forks cannot be found."""
+        self._lost_count = True
+
     def are_alive(self) -> bool:
-        """Returns true if a process still maps one of those records."""
+        """Returns true if a process still maps one of those records, or if that is unknown."""
         for record in self._records.copy():
             if not _has_writer(record):
                 with contextlib.suppress(ValueError, OSError):  # another thread was first, or the service has closed it
                     self._records.remove(record)
                     os.close(record)
-        return bool(self._records)
+        return bool(self._records) or self._lost_count
 
 
 class Term:
@@ -106,7 +111,7 @@ class Term:
         self._writer_done: SimpleQueue[None] = SimpleQueue()
         self._record: mmap.mmap | None = None  # shows other processes that the work may still run
         self._shared_record: SharedRecord | None = None
-        variables = {"CONCLAVE_ELECTION_PROTOCOL": "3", "CONCLAVE_EARLIER_FORKS": "1" if forks.are_alive() else "0"}
+        variables = {"CONCLAVE_ELECTION_PROTOCOL": "3", "CONCLAVE_MAY_FORK": "1"}
         self.child_pid, self._socket = _native.spawn(command, {**environment, **variables})
 
     def start(self, take_within: float) -> None:
@@ -271,7 +276,8 @@ class Term:
             self._shared_record = SharedRecord(record.fileno())
             self._record = mmap.mmap(record.fileno(), 1)
             if not has_earlier_forks:
-                self._outgoing.put(b"mapped\n")
+                # The writer could be too late for a service that crashes at its election. It has only sent short lines so far.
+                self._socket.sendall(b"mapped\n", socket.MSG_NOSIGNAL)
 
     def _close_record(self) -> None:
         if self._shared_record:
@@ -298,6 +304,8 @@ class Term:
             self.fence = _text(fields[4])
             if not self.token:
                 self._answers_until = now() + self._take_within
+                if self._record is None:
+                    self._forks.lose_count()
             self.token = int(fields[1])  # last, because other threads take it as the start of the leadership
         elif kind in (b"ok", b"failed"):
             self._answers.pop(fields[1], []).extend(fields)

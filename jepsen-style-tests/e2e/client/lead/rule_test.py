@@ -3,6 +3,7 @@
 import contextlib
 import os
 import pathlib
+import resource
 import select
 import signal
 import time
@@ -102,12 +103,16 @@ class Quick(LongLease, RuleTest):
 
     def fork_worker(self, service):
         service.process.send_signal(signal.SIGUSR1)
-        worker = pidfd_open(int(service.read()))
-        self.addCleanup(os.close, worker)
+        return self.kill_at_the_end(int(service.read()))
+
+    def kill_at_the_end(self, pid):
+        """Returns a function that kills the process earlier."""
+        process = pidfd_open(pid)
+        self.addCleanup(os.close, process)
 
         def kill():
             with contextlib.suppress(ProcessLookupError):
-                pidfd_send_signal(worker, signal.SIGKILL)
+                pidfd_send_signal(process, signal.SIGKILL)
 
         self.addCleanup(kill)
         return kill
@@ -159,12 +164,71 @@ class Quick(LongLease, RuleTest):
             standby.send("return")
             self.assertEqual(leader.read(), "leads")
             self.tell(leader, "put")
-            leader.process.kill()
             if worker_lives:
-                self.await_log("waits for the TTL")
-                self.assertEqual(select.select([standby.socket], [], [], 0.5)[0], [])
+                self.check_crash_waits_for_the_ttl(leader, standby)
             else:
+                leader.process.kill()
                 self.assertEqual(standby.read(), "leads")
+
+    def check_crash_waits_for_the_ttl(self, leader, standby):
+        self.await_queue(2)
+        for pid in leader.tree():
+            self.kill_at_the_end(pid)  # the helper would wait for the TTL
+        leader.process.kill()
+        self.await_log("waits for the TTL")
+        self.assertEqual(select.select([standby.socket], [], [], 0.5)[0], [])
+
+    @for_each("Python", "C")
+    def test_the_ttl_applies_without_a_record(self):
+        leader = self.leader(fast=True, CONCLAVE_FAILOVER_DIR=f"{self.folder}/missing/records")
+        self.await_log("the TTL applies after a crash")
+        self.check_crash_waits_for_the_ttl(leader, self.service())
+
+    def elect_without_free_descriptors(self, **options):
+        """Returns a leader that could not open its record, and its standby. The shortage has ended."""
+        first, leader = self.leader(), self.service(fast=True, **options)
+        self.await_queue(2)
+        usual = resource.getrlimit(resource.RLIMIT_NOFILE)
+        resource.prlimit(leader.process.pid, resource.RLIMIT_NOFILE, (3, usual[1]))
+        first.send("return")
+        self.assertEqual(leader.read(), "leads")
+        resource.prlimit(leader.process.pid, resource.RLIMIT_NOFILE, usual)
+        return leader, first
+
+    @for_each("Python", "C")
+    def test_the_ttl_applies_if_the_leader_could_not_open_its_record(self):
+        self.check_crash_waits_for_the_ttl(*self.elect_without_free_descriptors())
+
+    @for_each("Python", "C")
+    def test_only_a_leader_that_could_not_open_its_record_gets_a_warning(self):
+        self.recorded_leader(name=f"other-{self.name}", ttl=10)
+        time.sleep(2)  # a ping is due after a tenth of the TTL
+        self.assertNotIn("the TTL applies", self.log())
+        self.elect_without_free_descriptors(ttl=10)
+        self.await_log("the TTL applies after a crash in this term")
+
+    @for_each("Python", "C")
+    def test_the_ttl_applies_after_a_term_whose_workers_map_no_record(self):
+        leader, standby = self.elect_without_free_descriptors()
+        self.fork_worker(leader)
+        for giver, taker in ((leader, standby), (standby, leader)):
+            self.await_queue(2)
+            giver.send("return")
+            self.assertEqual(taker.read(), "leads")
+        self.check_crash_waits_for_the_ttl(leader, standby)
+
+    @for_each("Python", "C")
+    def test_a_record_that_was_deleted_during_the_campaign_is_replaced(self):
+        first, leader = self.leader(), self.service(fast=True)
+        self.await_queue(2)
+        (record,) = self.records.glob("**/leases1.*")
+        record.unlink()
+        first.send("return")
+        self.assertEqual(leader.read(), "leads")
+        kill_worker = self.fork_worker(leader)
+        self.check_crash_waits_for_the_ttl(leader, first)
+        kill_worker()
+        self.assertEqual(first.read(), "leads")
 
     @for_each("Python", "C")
     def test_fast_failover_ignores_a_worker_that_the_standby_forked(self):
