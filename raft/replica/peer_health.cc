@@ -33,6 +33,7 @@ std::string EncodeReport(const HealthReport& report) {
   PutVarint(bytes, static_cast<uint64_t>(ToMilliseconds(report.disk_latency)));
   PutVarint(bytes, (report.can_lead ? kCanLead : 0) | (report.leader_is_late ? kLeaderIsLate : 0) |
                        (report.leader_is_stalled ? kLeaderIsStalled : 0));
+  PutVarint(bytes, report.leader_capacity);
   return bytes;
 }
 
@@ -50,6 +51,7 @@ std::optional<HealthReport> DecodeReport(std::string_view bytes) {
   report.can_lead = (flags & kCanLead) != 0;
   report.leader_is_late = (flags & kLeaderIsLate) != 0;
   report.leader_is_stalled = (flags & kLeaderIsStalled) != 0;
+  report.leader_capacity = reader.Varint();
   if (!reader.ok()) return std::nullopt;
   return report;
 }

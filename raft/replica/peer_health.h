@@ -26,6 +26,7 @@ struct HealthReport {
   bool can_lead = false;
   bool leader_is_late = false;     // see Takeover::LeaderIsLate
   bool leader_is_stalled = false;  // see Takeover::LeaderIsStalled
+  uint64_t leader_capacity = 0;    // see Takeover::LeaderCapacity
 };
 
 struct HealthAnswer {

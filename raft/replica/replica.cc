@@ -125,7 +125,8 @@ HealthReport Replica::OwnHealth() const {
           .disk_latency = log_watchdog_.latency(),
           .can_lead = core_.can_lead() && !parts_.owner->IsUnfitToLead(),
           .leader_is_late = takeover_.LeaderIsLate(),
-          .leader_is_stalled = takeover_.LeaderIsStalled()};
+          .leader_is_stalled = takeover_.LeaderIsStalled(),
+          .leader_capacity = takeover_.LeaderCapacity()};
 }
 
 // A peer of an earlier release cannot report its disk, but would have exited if that hung.

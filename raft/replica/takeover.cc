@@ -64,7 +64,7 @@ void Takeover::OnLinks(const LinkReport& report) {
   if (!parts_.health->IsQuorum(quorum) || !parts_.health->OwnReport().can_lead) return;
   SIM_REACHED("stages.takeover.trial");
   Rest();
-  Trial trial = PlanTrial(*link);
+  Trial trial = PlanTrial(*link, LeaderCapacity());
   trial.follows_pass = std::exchange(has_passed_, false);
   Call(trial, peers);
 }
@@ -93,6 +93,10 @@ bool Takeover::LeaderIsLate() const {
 
 bool Takeover::LeaderIsStalled() const { return LeaderIsLate() && LeaderLink()->recently_stalled; }
 
+uint64_t Takeover::LeaderCapacity() const {
+  return LeaderIsLate() ? BytesPerTimeout(*LeaderLink()) : 0;
+}
+
 bool Takeover::IsStalledForQuorum(const std::set<raft::NodeId>& supporters,
                                   const HealthAnswers& answers) const {
   if (LeaderLink()->current < parts_.election_timeout) return false;
@@ -115,15 +119,14 @@ std::set<raft::NodeId> Takeover::BetterConnected(const LinkQuality& leader_link)
   return better;
 }
 
-Takeover::Trial Takeover::PlanTrial(const LinkQuality& leader_link) const {
-  const uint64_t bytes_per_timeout = BytesPerTimeout(leader_link);
-  const uint64_t bytes = std::clamp(bytes_per_timeout / 2, kTrialBytesMin, kTrialBytesMax);
+Takeover::Trial Takeover::PlanTrial(const LinkQuality& leader_link, uint64_t capacity) const {
+  const uint64_t bytes = std::clamp(capacity / 2, kTrialBytesMin, kTrialBytesMax);
   // All peers of the leader may share its bandwidth, so one idle link can be that much faster.
   const uint64_t peers = std::max<size_t>(1, parts_.core->configuration().Members().size() - 1);
-  const uint64_t permille =
-      std::min<uint64_t>(100, 1000 * bytes / (bytes_per_timeout * peers * kSpeedUpMin));
+  const uint64_t permille = std::min<uint64_t>(100, 1000 * bytes / capacity / peers / kSpeedUpMin);
   return {.role = *parts_.role,
           .leader_link = leader_link,
+          .capacity = capacity,
           .bytes = bytes,
           .limit = parts_.election_timeout * static_cast<int64_t>(permille) / 1000,
           .ends = parts_.executor->Now() + parts_.election_timeout};
@@ -167,12 +170,16 @@ void Takeover::ContinueTrial(Trial trial, const HealthAnswers& answers) {
   if (leader_link == nullptr || leader_link->late_pings < kConfirmingPings) return;
   // A little loss does not delay a ping for a whole election timeout, but one narrow link does.
   const bool is_stalled = IsStalledForQuorum(supporters, answers);
-  // An import may have begun since the padded call, which then says nothing about these delays.
-  const bool carries_more = BytesPerTimeout(*leader_link) >
-                            2 * std::max(BytesPerTimeout(trial.leader_link), kTrialBytesMin);
+  // The padded call says nothing about an import that has begun since, or that fills the wider link
+  // of a supporter.
+  uint64_t capacity = BytesPerTimeout(*leader_link);
+  for (const raft::NodeId peer : supporters) {
+    capacity = std::max(capacity, answers.at(peer).report->leader_capacity);
+  }
+  const bool carries_more = capacity / 2 > std::max(trial.capacity, kTrialBytesMin);
   if (carries_more || (is_stalled && trial.calls > 0)) {
     SIM_REACHED("stages.takeover.trial_outdated");
-    Trial again = PlanTrial(*leader_link);
+    Trial again = PlanTrial(*leader_link, capacity);
     again.follows_pass = trial.follows_pass;
     return Call(again, supporters);
   }

@@ -4,15 +4,16 @@
 //
 // A follower is *watching* while its leader's pings are punctual. When they are often late, and its
 // links to a quorum of the others are not, it starts a *trial*: it sends those voters as much data
-// as the leader's link carries in half an election timeout. An import delays pings too, and would
-// do so under any leader. The trial passes only if the data arrives several times faster, and the
-// voters report that the leader is late for them too. Loss delays a busy link more than an idle
-// one, so many small calls must be punctual as well. After each trial the follower *rests*, for
-// twice as long as before. It asks for the leadership once two trials in a row have passed, and
-// the rest between those is short.
+// as the leader's widest link to any of them carries in half an election timeout. An import delays
+// pings too, and would do so under any leader. The trial passes only if the data arrives several
+// times faster, and the voters report that the leader is late for them too. Loss delays a busy link
+// more than an idle one, so many small calls must be punctual as well. After each trial the
+// follower *rests*, for twice as long as before. It asks for the leadership once two trials in a
+// row have passed, and the rest between those is short.
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <functional>
 #include <map>
 #include <set>
@@ -52,6 +53,8 @@ class Takeover {
   bool LeaderIsLate() const;
   // Returns true if one of those pings has also taken an election timeout lately.
   bool LeaderIsStalled() const;
+  // Returns the bytes that the link to a late leader carries in an election timeout, or else 0.
+  uint64_t LeaderCapacity() const;
   // Returns true if this member has asked `peer` for the leadership lately. A narrow link looks
   // healthy once it is idle, so leader priority would otherwise undo the takeover.
   bool HasReplaced(raft::NodeId peer) const;
@@ -60,6 +63,7 @@ class Takeover {
   struct Trial {
     raft::RoleChange role;
     LinkQuality leader_link;
+    uint64_t capacity = 0;  // of the leader's widest link that is known, per election timeout
     size_t bytes = 0;
     Duration limit{};  // for those bytes, in addition to the fastest round trip
     Instant ends;
@@ -72,7 +76,7 @@ class Takeover {
   const LinkQuality* LeaderLink() const;
   // Returns the voters whose links are clearly better than `leader_link`.
   std::set<raft::NodeId> BetterConnected(const LinkQuality& leader_link) const;
-  Trial PlanTrial(const LinkQuality& leader_link) const;
+  Trial PlanTrial(const LinkQuality& leader_link, uint64_t capacity) const;
   void Rest();
   void Call(const Trial& trial, const std::set<raft::NodeId>& peers);
   // Returns true if a ping to the leader takes an election timeout, and a quorum has seen the same.

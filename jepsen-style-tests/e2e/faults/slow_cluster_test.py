@@ -151,10 +151,12 @@ class HungDisksTest(unittest.TestCase):
 
 
 class LinksTest(unittest.TestCase):
-    def expect_import_without_election(self, mbit, value_bytes, in_flight, writers=(0,)):
+    def expect_import_without_election(self, mbit, value_bytes, in_flight, writers=(0,), follower_mbit=None):
         def narrow(cluster):
             for pair in itertools.combinations(cluster.members, 2):
                 cluster.faults.slow(*pair, mbit * MBIT)
+            if follower_mbit:
+                cluster.faults.slow(*cluster.members[:2], follower_mbit * MBIT)
 
         with led_by_first(prepare=narrow) as cluster:
             term = term_of(cluster)
@@ -172,6 +174,9 @@ class LinksTest(unittest.TestCase):
 
     def test_an_import_over_equal_links_causes_no_election(self):
         self.expect_import_without_election(mbit=40, value_bytes=256 << 10, in_flight=40)
+
+    def test_an_import_causes_no_election_if_one_follower_has_a_narrower_link(self):
+        self.expect_import_without_election(mbit=40, value_bytes=256 << 10, in_flight=40, follower_mbit=4)
 
     def test_values_that_take_an_election_timeout_to_send_cause_no_election(self):
         self.expect_import_without_election(mbit=8, value_bytes=1 << 20, in_flight=4)

@@ -86,7 +86,8 @@ class HealthyRun {
         {"equal-loss", &HealthyRun::EqualLoss},
         {"restart", &HealthyRun::RestartFollowers},
         {"import-after-load", &HealthyRun::ImportAfterLoad},
-        {"narrow-follower", &HealthyRun::NarrowFollower}};
+        {"narrow-follower", &HealthyRun::NarrowFollower},
+        {"import-narrow-follower", &HealthyRun::ImportWithNarrowFollower}};
     for (int i = 0; i < kEpisodes && IsSound(); ++i) {
       const auto& [name, episode] = episodes[random_.Below(episodes.size())];
       Begin(name);
@@ -175,21 +176,42 @@ class HealthyRun {
     }
   }
 
-  // Fills equal links, so that messages wait for up to two election timeouts.
-  void Import() {
-    const auto bytes_per_second = static_cast<uint64_t>(AnyOf(random_, {50 << 10, 200 << 10}));
-    ShapeLinks(nullptr, {.bytes_per_second = bytes_per_second});
+  // Writes through `member` until the messages on links of this rate wait for up to two election
+  // timeouts.
+  void FillLinks(uint64_t bytes_per_second, size_t member) {
     const Duration queue = std::min<Duration>(Percent(random_, election_, 30, 200), Seconds(2));
     const auto writers = static_cast<uint64_t>(AnyOf(random_, {1, 4, 16}));
     const size_t bytes = bytes_per_second * ToMilliseconds(queue) / 1000 / writers;
-    const size_t member = random_.Below(world_.size());
     const Instant end = Now() + 12 * election_;
     for (uint64_t i = 0; i < writers; ++i) {
       Spawn(Write(NewSession(member), bytes, end, /*must_succeed=*/true));
     }
     RunFor(18 * election_);
-    ShapeLinks(nullptr, {});
     may_rest_ = true;
+  }
+
+  void Import() {
+    const auto bytes_per_second = static_cast<uint64_t>(AnyOf(random_, {50 << 10, 200 << 10}));
+    ShapeLinks(nullptr, {.bytes_per_second = bytes_per_second});
+    FillLinks(bytes_per_second, random_.Below(world_.size()));
+    ShapeLinks(nullptr, {});
+  }
+
+  // The follower's idle links beat its own narrow one, but not the leader's links to the others.
+  void ImportWithNarrowFollower() {
+    constexpr uint64_t kBytesPerSecond = 300 << 10;
+    ShapeLinks(nullptr, {.bytes_per_second = kBytesPerSecond});
+    const End narrow = world_.member((leader_->position() + 1) % world_.size()).end();
+    world_.network().Shape(leader_->end(), narrow, {.bytes_per_second = kBytesPerSecond / 10});
+    FillLinks(kBytesPerSecond, leader_->position());
+    AwaitEmptyLinkTo(narrow);
+  }
+
+  void AwaitEmptyLinkTo(End follower) {
+    RunUntil([&] { return world_.network().BytesQueued(leader_->end(), follower) == 0; },
+             200 * election_);
+    ShapeLinks(nullptr, {});
+    RunFor(10 * election_);
   }
 
   // A retransmission delays all later messages, so the leader's busy links have more late pings.
@@ -224,10 +246,7 @@ class HealthyRun {
     // The loss ends first, so trials pass while the others still count late pings.
     ShapeLinks(nullptr, {});
     world_.network().Shape(leader_->end(), narrow, shape);
-    RunUntil([&] { return world_.network().BytesQueued(leader_->end(), narrow) == 0; },
-             200 * election_);
-    ShapeLinks(nullptr, {});
-    RunFor(10 * election_);
+    AwaitEmptyLinkTo(narrow);
     may_rest_ = true;
   }
 
