@@ -93,7 +93,7 @@ def check_abseil(folder: str) -> None:
     assert (headers / "conclave_lead.h").is_file(), "the C header is not installed"
     compiler = ("g++", "-std=c++20", "-xc++", *run("pkg-config", "--cflags", f"{installed.libraries}/pkgconfig/conclave.pc").split())
     for header in headers.rglob("*.h"):
-        included = run(*compiler, "-M", str(header))
+        included = run(*compiler, "-Werror", "-MD", "-MF-", "-E", "-o", os.devnull, "-include", str(header), os.devnull)
         assert "/absl/" not in included or "abseil_check.h" in included, f"{header.name} uses Abseil without the check"
     compile_check = (*compiler, "-fsyntax-only", "-include", "conclave/abseil_check.h", os.devnull)
     run(*compile_check, "-Wall", "-Wextra", "-Wundef", "-Werror")

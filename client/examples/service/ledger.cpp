@@ -1,6 +1,5 @@
 // A complete service. Its copies elect a leader, which appends entries to a shared SQLite ledger.
 // The settings can change while it runs. SIGTERM lets it finish the current entry and resign.
-#include <absl/strings/str_format.h>
 #include <conclave/config.h>
 #include <conclave/election.h>
 #include <conclave/options.h>
@@ -12,6 +11,9 @@
 #include <memory>
 #include <string>
 #include <thread>
+
+// After Conclave's headers, which silence a warning of GCC 15 about Debian 12's Abseil.
+#include <absl/strings/str_format.h>
 
 namespace {
 

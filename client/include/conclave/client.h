@@ -34,6 +34,8 @@
 #include <utility>
 #include <vector>
 
+#include "conclave/abseil_check.h"  // before Abseil
+
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
 #include "conclave/connection.h"

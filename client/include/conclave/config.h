@@ -27,6 +27,8 @@
 #include <utility>
 #include <vector>
 
+#include "conclave/abseil_check.h"  // before Abseil
+
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "conclave/client.h"

@@ -10,6 +10,8 @@
 #include <memory>
 #include <string>
 
+#include "conclave/abseil_check.h"  // before Abseil
+
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
 #include "conclave/future.h"

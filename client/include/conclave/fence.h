@@ -8,8 +8,9 @@
 #include <string>
 #include <string_view>
 
+#include "conclave/abseil_check.h"  // before Abseil
+
 #include "absl/status/statusor.h"
-#include "conclave/abseil_check.h"
 
 #pragma GCC visibility push(default)
 namespace conclave {

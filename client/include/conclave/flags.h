@@ -20,6 +20,8 @@
 #include <variant>
 #include <vector>
 
+#include "conclave/abseil_check.h"  // before Abseil
+
 #include "absl/status/statusor.h"
 #include "conclave/client.h"
 

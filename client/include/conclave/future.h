@@ -24,10 +24,11 @@
 #include <type_traits>
 #include <utility>
 
+#include "conclave/abseil_check.h"  // before Abseil
+
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "conclave/abseil_check.h"
 
 #pragma GCC visibility push(default)
 namespace conclave {

@@ -7,6 +7,8 @@
 
 #include <string_view>
 
+#include "conclave/abseil_check.h"  // before Abseil
+
 #include "absl/status/statusor.h"
 #include "conclave/client.h"
 

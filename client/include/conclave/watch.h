@@ -15,6 +15,8 @@
 #include <optional>
 #include <vector>
 
+#include "conclave/abseil_check.h"  // before Abseil
+
 #include "absl/functional/any_invocable.h"
 #include "conclave/future.h"
 #include "conclave/kv.h"

@@ -34,9 +34,10 @@
 #include <string_view>
 #include <vector>
 
+#include "conclave/abseil_check.h"  // before Abseil
+
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "conclave/abseil_check.h"
 
 #pragma GCC visibility push(default)
 namespace conclave::raft {

@@ -10,6 +10,8 @@
 #include <random>
 #include <string>
 #include <type_traits>
+#include "conclave/abseil_check.h"  // before Abseil
+
 #include "absl/status/status.h"
 #include "conclave/raft.h"
 

@@ -17,6 +17,8 @@
 #include <memory>
 #include <string_view>
 
+#include "conclave/abseil_check.h"  // before Abseil
+
 #include "absl/status/status.h"
 #include "conclave/client.h"
 
