@@ -16,7 +16,8 @@ target_link_libraries(whole_interface PRIVATE conclave::client)
 
 # The transport depends on gRPC's behaviour, which changes between releases: pings, proxies, certificate checks and error texts.
 find_package(GTest CONFIG REQUIRED)
-set(tests grpc_connection_test.cc grpc_loop_test.cc grpc_transport_test.cc names_test.cc proxy_test.cc slow_link_test.cc tls_test.cc)
+set(tests grpc_loop_test.cc grpc_transport_test.cc
+  testing/grpc_connection_test.cc testing/names_test.cc testing/proxy_test.cc testing/slow_link_test.cc testing/tls_test.cc)
 list(TRANSFORM tests PREPEND "${source}/client/transport/")
 add_executable(transport_test ${tests})
 target_compile_definitions(transport_test PRIVATE NDEBUG)  # as all code must that includes gRPC's headers with this Abseil

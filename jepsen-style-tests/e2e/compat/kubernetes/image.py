@@ -9,12 +9,14 @@ from e2e import REPOSITORY
 from e2e.support import released_servers
 from e2e.support.settings import BUILD
 from release.image import IMAGE, build_image, build_packages, buildah
+from release.libraries import DEBIAN_LIBRARIES, loaded_by
 
 CHART = REPOSITORY / "packaging/helm"
 TOOLS = REPOSITORY / "build/kubernetes/bin"
 REGISTRY = "registry.example"
 VERSION = yaml.safe_load((CHART / "Chart.yaml").read_text())["appVersion"]
 OLD_COMMIT, OLD_VERSION = "49524694", "0.4.0"
+GCC_RUNTIME = ("libstdc++.so.6", "libgcc_s.so.1")
 
 
 def build_images(output: pathlib.Path) -> None:
@@ -42,6 +44,11 @@ def build_images(output: pathlib.Path) -> None:
             container = buildah(folder, "from", "--pull-never", base)
             if files:
                 buildah(folder, "copy", container, *files, "/usr/bin/")
+            if old_server in files:
+                # The default compiler has built it, whose runtime may be newer than Debian's.
+                for library, file in loaded_by([pathlib.Path(old_server)]).items():
+                    if library in GCC_RUNTIME:
+                        buildah(folder, "copy", container, file, DEBIAN_LIBRARIES / library)
             if setting:
                 buildah(folder, "config", setting, container)
             buildah(folder, "commit", "--rm", container, f"docker-archive:{folder}/new:{REGISTRY}/{name}")
