@@ -71,7 +71,9 @@ extern char** environ;
 #define CVL_RECORDS_MAX 32
 #define CVL_WATCHDOG_MS_MAX INT64_C(1000000000000)
 
-// Weak, so that all source files of a program share it.
+// Weak, so that all source files of a program share them.
+__attribute__((weak)) int cvl_lost_count;  // atomic; some forks of an earlier term cannot be found
+#define CVL_LOSE_COUNT() __atomic_store_n(&cvl_lost_count, 1, __ATOMIC_SEQ_CST)
 __attribute__((weak)) __thread char cvl_error[512];
 #define CVL_FAIL(status, ...) (snprintf(cvl_error, sizeof cvl_error, __VA_ARGS__), status)
 
@@ -94,6 +96,7 @@ typedef struct cvl_term {
 typedef struct conclave_lead {
   pid_t owner;
   int64_t ttl_ms, watchdog_ms;
+  bool fast_failover;
   char *argv[16], **env;
   int wake;       // an eventfd that interrupts the thread's poll
   int cancelled;  // atomic
@@ -104,7 +107,6 @@ typedef struct conclave_lead {
   bool requesting;
   char members[8192];                          // the latest `members` line, for the next child
   int records[CVL_RECORDS_MAX], record_count;  // those that forks of earlier terms may map
-  bool lost_count;                             // a term's record is missing from that list
   cvl_term term;
 } conclave_lead;
 
@@ -209,17 +211,17 @@ static inline void cvl_send(conclave_lead* lead, const char* line) {
   eventfd_write(lead->wake, 1);
 }
 
-// Returns true while a process that was forked in an earlier term lives. It may do a later term's
+// Returns true while a process that was forked in an earlier term may live. It may do this term's
 // work, but does not map its record. The kernel grants a read lease only on a file without writers.
 static inline bool cvl_has_earlier_forks(conclave_lead* lead) {
   const int set_lease = 1024;  // F_SETLEASE, which needs _GNU_SOURCE
   for (int i = lead->record_count - 1; i >= 0; --i) {
-    if (fcntl(lead->records[i], set_lease, F_RDLCK) != 0 && errno == EAGAIN) continue;
+    if (fcntl(lead->records[i], set_lease, F_RDLCK) != 0) continue;
     fcntl(lead->records[i], set_lease, F_UNLCK);
     close(lead->records[i]);
     lead->records[i] = lead->records[--lead->record_count];
   }
-  return lead->record_count > 0 || lead->lost_count;
+  return lead->record_count > 0 || __atomic_load_n(&cvl_lost_count, __ATOMIC_SEQ_CST);
 }
 
 static inline void cvl_map(conclave_lead* lead, const char* path) {
@@ -232,7 +234,7 @@ static inline void cvl_map(conclave_lead* lead, const char* path) {
   if (!cvl_has_earlier_forks(lead)) cvl_send(lead, "mapped\n");
   const int reader = lead->record_count < CVL_RECORDS_MAX ? open(path, O_RDONLY | O_CLOEXEC) : -1;
   if (reader >= 0) lead->records[lead->record_count++] = reader;
-  if (reader < 0) lead->lost_count = true;
+  if (reader < 0) CVL_LOSE_COUNT();
 }
 
 static inline void cvl_handle(conclave_lead* lead, char* line) {
@@ -258,7 +260,7 @@ static inline void cvl_handle(conclave_lead* lead, char* line) {
     term->deadline = cvl_number(&line);
     if (term->fence) return;  // other threads read the token and the fence without the mutex
     term->token = token;
-    if (!term->record) lead->lost_count = true;
+    if (lead->fast_failover && !term->record) CVL_LOSE_COUNT();
     term->fence = strdup(cvl_text(&line));
     if (!term->fence) cvl_abort(term, "out of memory");
   }
@@ -515,6 +517,7 @@ static inline void conclave_lead_free(conclave_lead* lead) {
   for (char** each = lead->argv; *each; ++each) free(*each);
   for (char** each = lead->env; each && *each; ++each) free(*each);
   free(lead->env);
+  if (cvl_has_earlier_forks(lead)) CVL_LOSE_COUNT();
   while (lead->record_count > 0) close(lead->records[--lead->record_count]);
   if (lead->wake >= 0) close(lead->wake);
   pthread_cond_destroy(&lead->changed);
@@ -531,6 +534,7 @@ static inline conclave_lead* conclave_lead_new(const char* name,
   if (!lead) return CVL_FAIL(CVL_NULL, "out of memory");
   lead->owner = getpid();
   lead->ttl_ms = options->ttl_ms ? options->ttl_ms : 10000;
+  lead->fast_failover = options->fast_failover;
   pthread_condattr_t attributes;
   pthread_condattr_init(&attributes);
   pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC);

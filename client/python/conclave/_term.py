@@ -42,13 +42,13 @@ def _text(field: bytes) -> str:
     return unquote_to_bytes(field).decode(errors="surrogateescape")
 
 
-def _has_writer(descriptor: int) -> bool:
-    """The kernel grants a read lease only on a file without writers."""
+def _may_have_writer(descriptor: int) -> bool:
+    """The kernel grants a read lease only on a file without writers, and only to its owner."""
     try:
         fcntl.fcntl(descriptor, fcntl.F_SETLEASE, fcntl.F_RDLCK)
         fcntl.fcntl(descriptor, fcntl.F_SETLEASE, fcntl.F_UNLCK)
-    except OSError as error:
-        return isinstance(error, BlockingIOError)
+    except OSError:
+        return True
     return False
 
 
@@ -76,7 +76,7 @@ class Forks:
     def are_alive(self) -> bool:
         """Returns true if a process still maps one of those records, or if that is unknown."""
         for record in self._records.copy():
-            if not _has_writer(record):
+            if not _may_have_writer(record):
                 with contextlib.suppress(ValueError, OSError):  # another thread was first, or the service has closed it
                     self._records.remove(record)
                     os.close(record)

@@ -58,6 +58,14 @@ class PythonTest(ElectionTest):
         with mock.patch("_socket.socketpair", side_effect=attempts), self.assertLogs("conclave"), self.candidate() as lead:
             self.assertTrue(lead.holds)
 
+    def test_a_record_that_cannot_be_checked_counts_as_mapped(self):
+        (self.folder / "record").touch()
+        forks = conclave._term.Forks()
+        forks.track(self.folder / "record")
+        with mock.patch("fcntl.fcntl", side_effect=PermissionError(errno.EACCES, "after setuid")):
+            self.assertTrue(forks.are_alive())
+        self.assertFalse(forks.are_alive())
+
     def test_keyboard_interrupt_leaves_the_queue(self):
         def interrupt():
             self.await_queue(2)

@@ -170,6 +170,26 @@ class Quick(LongLease, RuleTest):
                 leader.process.kill()
                 self.assertEqual(standby.read(), "leads")
 
+    @for_each("C")
+    def test_a_new_candidate_waits_for_the_ttl_only_if_a_worker_has_outlived_the_freed_one(self):
+        for has_worker in (False, True):
+            self.name += "x"
+            leader, standby = self.recorded_leader(NEW_CANDIDATES="1"), self.service()
+            if has_worker:
+                self.fork_worker(leader)
+            self.hand_over_and_back(leader, standby)
+            if has_worker:
+                self.check_crash_waits_for_the_ttl(leader, standby)
+            else:
+                leader.process.kill()
+                self.assertEqual(standby.read(), "leads")
+
+    def hand_over_and_back(self, leader, standby):
+        for giver, taker in ((leader, standby), (standby, leader)):
+            self.await_queue(2)
+            giver.send("return")
+            self.assertEqual(taker.read(), "leads")
+
     def check_crash_waits_for_the_ttl(self, leader, standby):
         self.await_queue(2)
         for pid in leader.tree():
@@ -211,10 +231,7 @@ class Quick(LongLease, RuleTest):
     def test_the_ttl_applies_after_a_term_whose_workers_map_no_record(self):
         leader, standby = self.elect_without_free_descriptors()
         self.fork_worker(leader)
-        for giver, taker in ((leader, standby), (standby, leader)):
-            self.await_queue(2)
-            giver.send("return")
-            self.assertEqual(taker.read(), "leads")
+        self.hand_over_and_back(leader, standby)
         self.check_crash_waits_for_the_ttl(leader, standby)
 
     @for_each("Python", "C")

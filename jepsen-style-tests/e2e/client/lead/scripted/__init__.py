@@ -11,6 +11,7 @@ It prints `leads` in each term, and its work then obeys these lines, whether or 
     raise     ends the work with an exception, which the service catches
 
 In Python and C, SIGUSR1 forks a worker that only sleeps, and prints its process ID. Python uses multiprocessing if START_METHOD is set.
+C makes a new candidate for each term if NEW_CANDIDATES is 1.
 """
 
 import concurrent.futures

@@ -58,6 +58,11 @@ int main(int argc, char** argv) {
     }
     conclave_lead_resign(lead);
     if (feof(stdin)) return 1;
+    if (number_in("NEW_CANDIDATES") != 0) {
+      conclave_lead_free(lead);
+      lead = conclave_lead_new(argv[argc - 1], &options);
+      if (lead == NULL) return 1;
+    }
   }
   return status == CONCLAVE_CANCELLED ? 0 : 1;
 }
