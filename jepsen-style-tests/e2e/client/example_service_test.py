@@ -96,7 +96,7 @@ class ExampleServiceTest(unittest.TestCase):
         """Builds a copy of the example's folder with this source, and returns that folder."""
         project = shutil.copytree(EXAMPLE, cls.root / name, ignore=shutil.ignore_patterns("build"))
         (project / "ledger.cpp").write_text(source)
-        settings = [f"-DCMAKE_PREFIX_PATH={cls.prefix}", f"-DCMAKE_CXX_FLAGS={' '.join(WARNINGS)}", "-DCMAKE_EXPORT_COMPILE_COMMANDS=ON"]
+        settings = [f"-DCMAKE_PREFIX_PATH={cls.prefix}", f"-DCMAKE_CXX_FLAGS={' '.join(WARNINGS)}"]
         run("cmake", "-G", "Ninja", "-B", "build", *settings, cwd=project)
         run("cmake", "--build", "build", cwd=project)
         return project
@@ -144,7 +144,9 @@ class ExampleServiceTest(unittest.TestCase):
 
     def test_the_source_passes_clang_tidy(self):
         # .ci/lint does not read .cpp files, because the machines of tier 2 lack SQLite.
-        self.assertEqual(run("clang-tidy-16", "--quiet", f"--config-file={REPOSITORY}/.clang-tidy", "-p", "build", "ledger.cpp", cwd=self.project), "")
+        # The build's own command would select the default GCC's standard library, which can be too new for this Clang.
+        flags = ["-std=c++20", "-isystem", f"{self.prefix}/include", *WARNINGS]
+        self.assertEqual(run("clang-tidy-16", "--quiet", f"--config-file={REPOSITORY}/.clang-tidy", "ledger.cpp", "--", *flags, cwd=self.project), "")
 
     def test_the_leader_follows_valid_settings(self):
         self.start_cluster()
