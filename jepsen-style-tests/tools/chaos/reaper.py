@@ -62,7 +62,12 @@ def signal_all(root: int, number: int) -> set[int]:
     denied = set() if stops else signal_all(root, signal.SIGSTOP)
     signalled: set[int] = set()
     deadline = time.monotonic() + SIGNAL_WITHIN_S
-    while left := [pid for pid, state in descendants(root).items() if pid not in denied and not (stops and pid in signalled and state in NOT_RUNNING)]:
+
+    def find_left() -> list[int]:
+        return [pid for pid, state in descendants(root).items() if pid not in denied and not (stops and pid in signalled and state in NOT_RUNNING)]
+
+    # A scan misses both a process that forks and is reaped while it runs, and that child. The next scan finds the child.
+    while left := find_left() or find_left():
         if time.monotonic() > deadline:
             break
         denied |= _send(left if stops else left[::-1], number)

@@ -19,7 +19,7 @@ from unittest import mock
 from chaos import scenario
 from chaos.machine import Machine
 from chaos.places import Places
-from chaos.reaper import NOT_RUNNING, descendants
+from chaos.reaper import NOT_RUNNING, descendants, signal_all
 from chaos.target import Refused
 from chaos.trial import Trial
 from cluster import HANG_LIMIT_S, Binary, wait_until
@@ -76,6 +76,12 @@ class ProcessesTest(unittest.TestCase):
             self.assertNotIn("T", descendants(self.copy.pid).values())
             self.copy.kill()
             self.assertFalse(self.is_daemon_alive())
+
+    def test_a_pause_reaches_a_child_that_one_scan_has_missed(self):
+        scans = [{10: "S"}, {10: "T"}, {10: "T", 12: "S"}, *[{10: "T", 12: "T"}] * 2]  # 11 forks 12 and ends during the second
+        with mock.patch("chaos.reaper.descendants", side_effect=scans), mock.patch("os.kill") as kill:
+            self.assertEqual(signal_all(1, signal.SIGSTOP), set())
+        self.assertEqual([call.args[0] for call in kill.call_args_list], [10, 12])
 
     def test_a_daemon_survives_its_parent_but_not_the_run(self):
         self.start()
