@@ -271,5 +271,23 @@ TEST(EventLoop, DroppedTasksLetGoOfWhatTheyHold) {
   EXPECT_EQ(held.use_count(), 1);
 }
 
+TEST(TestLoop, RunUntilFailsIfNothingHappens) {
+  TestLoop loop;
+  EXPECT_FALSE(loop.RunUntil([] { return false; }, Milliseconds(1)));
+}
+
+TEST(TestLoop, RunUntilWaitsForWorkThatOutlastsItsLimit) {
+  TestLoop loop;
+  int steps = 0;
+  const auto next_step = [&] {
+    loop->Post([&] {
+      std::this_thread::sleep_for(Milliseconds(2));
+      ++steps;
+    });
+    return steps == 3;
+  };
+  EXPECT_TRUE(loop.RunUntil(next_step, Milliseconds(1)));
+}
+
 }  // namespace
 }  // namespace conclave::server

@@ -51,12 +51,16 @@ class TestLoop {
   // Returns the loop's clock, for other threads whose timeouts the test controls too.
   const Clock* clock() const { return &clock_; }
 
-  // Runs turns until `done`; false if that hangs for 60 s of real time. The clock does not move.
-  bool RunUntil(const std::function<bool()>& done) {
-    const Instant limit = PosixClock().Now() + Seconds(60);
+  // Runs turns until `done`. Returns false if nothing happens for `idle_max` of real time. Work has
+  // no limit, because a busy machine can stretch it to any length. The clock does not move.
+  bool RunUntil(const std::function<bool()>& done, Duration idle_max = Seconds(60)) {
+    Instant last_event = PosixClock().Now();
     while (!done()) {
-      if (PosixClock().Now() > limit) return false;
-      loop_.RunTurn(Milliseconds(10));
+      if (loop_.RunTurn(Milliseconds(10))) {
+        last_event = PosixClock().Now();
+      } else if (PosixClock().Now() - last_event > idle_max) {
+        return done();
+      }
     }
     return true;
   }
