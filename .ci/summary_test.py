@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Tests that .ci/summary finds every kind of skip, and counts the cases, in the reports of a real ctest."""
+"""Tests that .ci/summary finds every kind of skip, explains failures, and counts the cases, in the reports of a real ctest."""
 
 import pathlib
 import subprocess
@@ -14,6 +14,8 @@ class A(unittest.TestCase):
     def test_skips(self): self.skipTest("no fish")
 unittest.main()
 """
+PASSED_CASE = "[ RUN      ] Suite.Good\nnoise\n[       OK ] Suite.Good (1 ms)\n"
+FAILED_CASE = "[ RUN      ] Suite.Bad\na.cc:7: Failure\n\nno fish\n[  FAILED  ] Suite.Bad (2 ms)\n"
 
 
 def summarise(script, *options):
@@ -46,6 +48,24 @@ class SummaryTest(unittest.TestCase):
                 status, said = summarise(script)
                 self.assertEqual(77, status)
                 self.assertIn(f"Skipped:\n  one (dev): {listed}\n", said)
+
+    def test_a_failure_is_listed_with_its_cause(self):
+        race = "SUMMARY: ThreadSanitizer: data race a.cc:9"
+        bad = ["Suite.Bad", "  a.cc:7: Failure", "  no fish"]
+        for output, listed in (
+            (PASSED_CASE + FAILED_CASE + PASSED_CASE + "[  FAILED  ] Suite.Bad\n", bad),
+            (FAILED_CASE * 5, [*bad * 3, "and 2 more"]),
+            (PASSED_CASE + "[ RUN      ] Suite.Crash\nCHECK failed\n", ["Suite.Crash", "  CHECK failed"]),
+            (PASSED_CASE.replace("noise", race) + PASSED_CASE, [race]),
+            ("\n".join("abcdefgh") + "x" * 300, [*"cdefg", "h" + "x" * 199]),
+        ):
+            with self.subTest(output=output):
+                said = summarise(f"print({output!r}); raise SystemExit(1)")[1]
+                self.assertIn("Failed:\n  one (dev)\n" + "".join(f"    {line}\n" for line in listed) + "No test", said)
+
+    def test_a_failure_of_unittest_is_listed_with_its_exception(self):
+        said = summarise(UNITTEST.replace("skipTest", "fail"))[1]
+        self.assertRegex(said, r"Failed:\n  one \(dev\)\n    test_skips .*\n(      .*\n)+      AssertionError: no fish\nNo test")
 
     def test_counts_only_the_cases_and_seeds_that_passed(self):
         for script, cases, seeds, entries in (
