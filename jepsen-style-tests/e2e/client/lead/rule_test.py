@@ -184,6 +184,14 @@ class Quick(LongLease, RuleTest):
                 leader.process.kill()
                 self.assertEqual(standby.read(), "leads")
 
+    @for_each("C")
+    def test_the_ttl_applies_if_the_record_of_an_earlier_term_cannot_be_checked(self):
+        leader, standby = self.recorded_leader(), self.service()
+        self.fork_worker(leader)
+        self.tell(leader, "disown")
+        self.hand_over_and_back(leader, standby)
+        self.check_crash_waits_for_the_ttl(leader, standby)
+
     def hand_over_and_back(self, leader, standby):
         for giver, taker in ((leader, standby), (standby, leader)):
             self.await_queue(2)

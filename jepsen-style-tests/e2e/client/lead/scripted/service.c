@@ -1,4 +1,5 @@
-// The service that __init__.py describes. It also obeys `close`, which closes its descriptors.
+// The service that __init__.py describes. It also obeys `close`, which closes its descriptors,
+// and `disown`.
 #include "client/c/conclave_lead.h"
 
 static conclave_lead* lead;
@@ -25,7 +26,11 @@ static int number_in(const char* variable) {
   return text == NULL ? 0 : atoi(text);
 }
 
+// Makes the kernel reject a lease on the first term's record, as setuid does, but needs no root.
+static bool disown_record(void) { return dup2(STDIN_FILENO, lead->records[0]) >= 0; }
+
 static bool obey(const char* line) {
+  if (strcmp(line, "disown\n") == 0) return disown_record();
   if (strcmp(line, "wait\n") == 0) conclave_lead_wait(lead, CONCLAVE_FOREVER);
   if (strcmp(line, "hang\n") == 0) conclave_lead_reset_watchdog(lead, 1);
   if (strcmp(line, "close\n") == 0) closefrom(3);
