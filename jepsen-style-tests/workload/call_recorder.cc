@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "base/check.h"
 #include "base/text.h"
 #include "client/core/outcome.h"
 #include "jepsen-style-tests/workload/session.h"
@@ -55,14 +56,14 @@ std::unique_ptr<CallRecorder::Attempt> CallRecorder::BeginKv(const CallRequest& 
   if (identified) write = writes_[request.request_id];
   if (write == nullptr) {
     Request message;
-    message.ParseFromString(request.message);
+    CHECK(message.ParseFromString(request.message));
     write = std::make_shared<Write>();
     write->operation = history_->BeginKv(client_, std::move(message), world_->NowNs());
     if (identified) writes_[request.request_id] = write;
   }
   return std::make_unique<KvAttempt>(*this, write, [](std::string_view bytes) {
     Response response;
-    response.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()));
+    CHECK(response.ParseFromArray(bytes.data(), static_cast<int>(bytes.size())));
     return checker::KvResponse(std::move(response));
   });
 }
@@ -76,7 +77,7 @@ class CallRecorder::LeaseAttempt : public Attempt {
         history_(recorder->history_),
         grants_(request.path.ends_with("Grant")),
         called_ns_(called_ns) {
-    if (!grants_) revoke_.ParseFromString(request.message);
+    if (!grants_) CHECK(revoke_.ParseFromString(request.message));
   }
 
   void Answered(std::string_view message) override {
@@ -87,7 +88,7 @@ class CallRecorder::LeaseAttempt : public Attempt {
       return;
     }
     etcdserverpb::LeaseGrantResponse response;
-    response.ParseFromArray(message.data(), static_cast<int>(message.size()));
+    CHECK(response.ParseFromArray(message.data(), static_cast<int>(message.size())));
     // Two attempts may both be answered.
     if (!recorder_->grants_.insert(response.id()).second) return;
     history_->leases().grants.push_back({.lease = response.id(),
@@ -122,7 +123,7 @@ class CallRecorder::KeepAlives : public Attempt {
 
   void Sent(std::string_view message) override {
     etcdserverpb::LeaseKeepAliveRequest request;
-    request.ParseFromArray(message.data(), static_cast<int>(message.size()));
+    CHECK(request.ParseFromArray(message.data(), static_cast<int>(message.size())));
     std::vector<checker::LeaseKeepAlive>& all = history_->leases().keepalives;
     open_.push_back(all.size());
     all.push_back({.lease = request.id(), .called_ns = world_->NowNs(), .outcome = Outcome::kInfo});
@@ -130,7 +131,7 @@ class CallRecorder::KeepAlives : public Attempt {
   void Answered(std::string_view message) override {
     if (open_.empty()) return;
     etcdserverpb::LeaseKeepAliveResponse response;
-    response.ParseFromArray(message.data(), static_cast<int>(message.size()));
+    CHECK(response.ParseFromArray(message.data(), static_cast<int>(message.size())));
     checker::LeaseKeepAlive& answered = history_->leases().keepalives[open_.front()];
     open_.pop_front();
     answered.ttl_s = response.ttl();
@@ -161,7 +162,7 @@ std::unique_ptr<CallRecorder::Attempt> CallRecorder::Begin(const CallRequest& re
     // The first attempt may be the one that was carried out.
     if (!keeps_results_ && path.ends_with("Grant")) {
       LeaseGrantRequest grant;
-      grant.ParseFromString(request.message);
+      CHECK(grant.ParseFromString(request.message));
       if (!grants_begun_.insert(grant.id()).second) {
         history_->leases().granted_again.insert(grant.id());
       }

@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "base/check.h"
 #include "jepsen-style-tests/checker/raise_rules.h"
 #include "jepsen-style-tests/workload/all_workloads.h"
 #include "kvstore/proto/raise_marker.h"
@@ -65,7 +66,7 @@ class Raise : public SimulatedWorkload {
     const Answer<std::string> answer =
         co_await session.Stand("/conclavepb.Revision/Raise", request.SerializeAsString());
     conclavepb::RaiseRevisionResponse response;
-    if (answer.ok()) response.ParseFromString(answer.response);
+    if (answer.ok()) CHECK(response.ParseFromString(answer.response));
     raises_.push_back({.called_ns = answer.called_ns,
                        .returned_ns = answer.returned_ns,
                        .outcome = answer.outcome,

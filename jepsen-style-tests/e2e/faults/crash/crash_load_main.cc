@@ -21,6 +21,7 @@
 #include <vector>
 
 #include "absl/strings/numbers.h"
+#include "base/check.h"
 #include "base/text.h"
 #include "client/client.h"
 #include "jepsen-style-tests/e2e/faults/crash/journal.h"
@@ -77,7 +78,8 @@ class Writer : public client::LoadWorkload {
       writes.connection = (writes.connection + 1) % connections_;
       return;
     }
-    response_.ParseFromArray(outcome.response.data(), static_cast<int>(outcome.response.size()));
+    CHECK(response_.ParseFromArray(outcome.response.data(),
+                                   static_cast<int>(outcome.response.size())));
     journal_.Acknowledge(writes.number, response_.header().revision(),
                          {*writes.tried, outcome.began, outcome.ended});
     writes.tried.reset();
