@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <map>
 #include <string>
 #include <vector>
@@ -121,11 +122,16 @@ TEST_F(KeyTotalsTest, AreRightForKeysThatShareLongPrefixes) {
                                              std::string(40, '\xff')};
   Random random(7);
   const auto any_key = [&] {
-    return prefixes[random.Below(prefixes.size())] + Key(random.Below(3000));
+    const std::string& prefix = prefixes[random.Below(prefixes.size())];
+    return prefix + Key(random.Below(3000));
   };
+  size_t most_buckets = 0;
   for (int round = 0; round < Scaled(120); ++round) {
     if (round % 40 < 25) {
-      for (int n = 0; n < 500; ++n) Put(any_key(), static_cast<int64_t>(random.Between(10, 99)));
+      for (int n = 0; n < 500; ++n) {
+        const std::string key = any_key();
+        Put(key, static_cast<int64_t>(random.Between(10, 99)));
+      }
     } else {
       const std::string from = any_key();
       for (int n = 0; n < 900 && keys_.lower_bound(from) != keys_.end(); ++n) {
@@ -133,11 +139,12 @@ TEST_F(KeyTotalsTest, AreRightForKeysThatShareLongPrefixes) {
       }
     }
     Write();
+    most_buckets = std::max(most_buckets, Buckets());
     const std::string begin = any_key();
     ASSERT_EQ(Of(KeySpan::From(begin)), Scan(KeySpan::From(begin)));
     if (random.OneIn(20)) Restart();
   }
-  EXPECT_GT(Buckets(), 1u);
+  EXPECT_GT(most_buckets, 2 * prefixes.size()) << "too few buckets to share a prefix";
 }
 
 TEST_F(KeyTotalsTest, AnEstimateIsOffByHalfABucketAtEitherEdge) {
