@@ -8,7 +8,9 @@
 #include <pthread.h>
 #include <semaphore.h>
 #include <sys/epoll.h>
+#include <sys/syscall.h>
 #include <sys/time.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <atomic>
@@ -33,9 +35,29 @@ timespec ToTimespec(int64_t ns) {
   return {.tv_sec = ns / kNsPerS, .tv_nsec = ns % kNsPerS};
 }
 
+// An allocator may read the clock, as ASan's does, and dlsym may call the allocator. So the hooks
+// that read a clock look up no symbol, and use system calls until the constructor has run.
+decltype(&::clock_gettime) next_clock_gettime = nullptr;
+decltype(&::gettimeofday) next_gettimeofday = nullptr;
+
+__attribute__((constructor)) void FindClockFunctions() {
+  next_clock_gettime = NEXT(clock_gettime);
+  next_gettimeofday = NEXT(gettimeofday);
+}
+
+int ReadTrueClock(clockid_t clock, timespec* time) {
+  if (next_clock_gettime != nullptr) return next_clock_gettime(clock, time);
+  return static_cast<int>(::syscall(SYS_clock_gettime, clock, time));
+}
+
+int ReadTrueTimeOfDay(timeval* time, void* zone) {
+  if (next_gettimeofday != nullptr) return next_gettimeofday(time, zone);
+  return static_cast<int>(::syscall(SYS_gettimeofday, time, zone));
+}
+
 int64_t TrueTime(clockid_t clock) {
   timespec now{};
-  NEXT(clock_gettime)(clock, &now);
+  ReadTrueClock(clock, &now);
   return ToNs(now);
 }
 
@@ -96,7 +118,7 @@ extern "C" {
 
 int clock_gettime(clockid_t clock, timespec* time) noexcept {
   const Settings settings = CurrentSettings();
-  if (settings.since_ns == 0 || !IsFaulty(clock)) return NEXT(clock_gettime)(clock, time);
+  if (settings.since_ns == 0 || !IsFaulty(clock)) return ReadTrueClock(clock, time);
   if (IsWallClock(clock) && settings.wall_ahead_ns != 0) CountHit(Fault::kClock);
   int64_t now = SeenTime(clock, settings);
   if (clock == CLOCK_MONOTONIC) {
@@ -111,7 +133,7 @@ int clock_gettime(clockid_t clock, timespec* time) noexcept {
 }
 
 int gettimeofday(timeval* time, void* zone) noexcept {
-  if (CurrentSettings().since_ns == 0) return NEXT(gettimeofday)(time, zone);
+  if (CurrentSettings().since_ns == 0) return ReadTrueTimeOfDay(time, zone);
   timespec now{};
   clock_gettime(CLOCK_REALTIME, &now);
   *time = {.tv_sec = now.tv_sec, .tv_usec = now.tv_nsec / 1'000};
