@@ -100,8 +100,8 @@ class RateLimitTest(unittest.TestCase):
         template, out = self.root.file("t", "{{n}} {{a | length}}{{b | length}}{{c | length}}"), self.folder / "out"
         self.start(self.tool_of("web"), "render", "site", "--prefix", "a/", "--prefix", "b/", "--prefix", "c/", "--file", f"{template}:{out}")
         wait_until(lambda: text_of(out) == "1 000", HANG_LIMIT_S, "the file")
-        # One watch for each source, and three for the configuration.
-        wait_until(lambda: self.cluster.members[0].metric("etcd_debugging_mvcc_watcher_total") == 6, HANG_LIMIT_S, "all watches")
+        # One watch for each source, and five for the configuration: its document, schema, stage, version and format.
+        wait_until(lambda: self.cluster.members[0].metric("etcd_debugging_mvcc_watcher_total") == 8, HANG_LIMIT_S, "all watches")
         self.root.run("put", "c/1", "")
         publish(self.root, "site", {"n": 2})
         wait_until(lambda: text_of(out) == "2 001", HANG_LIMIT_S, "the changes")
